@@ -1,4 +1,5 @@
-//! The conditions of the agent's machine. The shell's checks find most of them, and failed launches reveal the rest.
+//! Tracks the conditions of the agent's machine, such as a full disk. The shell's regular checks find most of them, and
+//! failed launches reveal the rest.
 
 use crate::{Agent, Body, link::RegistrationState};
 use proto_types::{
@@ -6,16 +7,17 @@ use proto_types::{
 };
 use std::{collections::VecDeque, time::Duration};
 
-/// Only another launch can show that such a fault has passed, so the agent takes work again after this time.
+/// The agent takes work again this long after a failed launch. Only another launch can show that the fault has passed.
 const TRIAL_AFTER: Duration = Duration::from_secs(15);
 
-/// Between two lookups of an unknown user.
+/// The time between two lookups of an unknown user.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// An unknown user or an image that is too large is forgotten after this time without a launch. Nobody may need it again.
+/// How long the agent remembers an unknown user or an oversized image after the last failed launch. The condition has
+/// to expire, because no task may ever need that user or image again.
 const LASTING_FAULT_KEPT: Duration = Duration::from_secs(600);
 
-/// The most unknown users and images, and the most images that are remembered as too large.
+/// The maximum number of faults from launches. The same limit applies to [`Conditions::large_images`].
 const SUBJECTS_MAX: usize = 16;
 
 #[derive(Debug, Default)]
@@ -24,7 +26,7 @@ pub(crate) struct Conditions {
     /// Why the journal cannot be written.
     pub(crate) unwritable: Option<AgentCondition>,
     of_launches: Vec<OfLaunch>,
-    /// The images for which there was no room once.
+    /// The images that have failed once for lack of disk space, the newest first.
     large_images: VecDeque<String>,
 }
 
@@ -32,14 +34,14 @@ pub(crate) struct Conditions {
 struct OfLaunch {
     condition: AgentCondition,
     until: Monotonic,
-    /// Only for an unknown user.
+    /// When to look the user up again. It is only set for an unknown user.
     next_lookup: Option<Monotonic>,
 }
 
 impl Conditions {
-    /// Each fault once, the worst first.
+    /// Lists each condition once, the worst first.
     pub(crate) fn list(&self) -> Vec<AgentCondition> {
-        // A full disk explains the other faults of the whole machine.
+        // A full disk is the likely cause of any other fault that stops all work, so such faults are left out.
         let is_full = has(&self.checked, ConditionKind::DiskFull);
         let others = self.unwritable.iter().chain(self.of_launches.iter().map(|found| &found.condition));
         let mut all = self.checked.clone();
@@ -57,7 +59,7 @@ impl Conditions {
         has(&self.checked, ConditionKind::DiskFull)
     }
 
-    /// Notes the fault of a launch, and returns the condition that it amounts to.
+    /// Records the fault of a launch, and returns the resulting condition.
     fn add(&mut self, mut condition: AgentCondition, now: Monotonic) -> AgentCondition {
         if condition.kind == ConditionKind::NoRoomForImage && self.is_too_large(&condition) {
             condition.kind = ConditionKind::ImageTooLarge;
@@ -79,7 +81,8 @@ impl Conditions {
         condition
     }
 
-    /// Whether an image has had no room before. The agent has removed what it could since then.
+    /// Whether an image counts as too large. It does if it fails again after its first condition has expired, because
+    /// the agent has tried to free disk space in the meantime.
     fn is_too_large(&mut self, fault: &AgentCondition) -> bool {
         let mut of_image =
             self.of_launches.iter().map(|found| &found.condition).filter(|one| one.subject == fault.subject);
@@ -106,8 +109,8 @@ impl Agent {
         self.change_conditions(|conditions| conditions.unwritable = unwritable);
     }
 
-    /// Makes a condition of the fault in an update, before the master gets that update. A custom executor could
-    /// otherwise keep the work of others away.
+    /// Turns the machine fault in an update into a condition, before the master gets that update. Only the built-in
+    /// executor is trusted, because a custom executor could use a false fault to keep other work off the agent.
     pub(crate) fn note_machine_fault(&mut self, executor: &ExecutorId, status: &mut TaskStatus) {
         let Some(fault) = status.machine_fault() else { return };
         let now = self.now.monotonic;
@@ -116,7 +119,7 @@ impl Agent {
         status.set_machine_fault(fault.as_ref());
     }
 
-    /// Notes that an executor does not start, and returns that as the fault of the tasks that wait for it.
+    /// Records that an executor cannot start. Returns the condition to put into the updates of its waiting tasks.
     pub(crate) fn note_executor_fault(&mut self, why: &str, unknown_user: Option<&str>) -> Option<AgentCondition> {
         let kind = if unknown_user.is_some() { ConditionKind::UnknownUser } else { ConditionKind::CannotLaunch };
         let subject = unknown_user.unwrap_or_default();
@@ -143,13 +146,14 @@ impl Agent {
             let is_repaired = |found: &OfLaunch| found.next_lookup.is_some() && found.condition.subject == name;
             self.change_conditions(|conditions| conditions.of_launches.retain(|found| !is_repaired(found)));
         }
-        // A new link may lead to a master of 0.4, which cannot read the answer.
+        // Only answer on a link that has asked. A new link may lead to a master of 0.4, which cannot read the answer.
         if for_master && self.link.as_ref().is_some_and(|link| link.asks_for_users) {
             self.send_to_master(None, FromAgent::UserLookedUp { name, is_known });
         }
     }
 
-    /// Tells the master at once if a condition begins or ends. New messages can wait for the next ping.
+    /// Applies a change, and tells the master at once if a condition has begun or ended. If only the text of a
+    /// condition has changed, the master gets it with the answer to the next ping.
     fn change_conditions<T>(&mut self, change: impl FnOnce(&mut Conditions) -> T) -> T {
         let before = self.conditions.list();
         let result = change(&mut self.conditions);

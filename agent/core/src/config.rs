@@ -1,54 +1,56 @@
-//! What an operator may set, and what the shell found out.
+//! The agent's configuration.
 
 use crate::sabotage::Sabotage;
 use proto_types::{AgentInfo, GpuDevice, capabilities::Capabilities};
 use std::{collections::BTreeMap, time::Duration};
 
-/// How often the shell must give [`crate::Input::Tick`]. Coarser, and timeouts are late by as much; finer, and an idle
-/// agent wakes for nothing.
+/// How often the shell must send [`crate::Input::Tick`]. Timeouts can be late by up to this interval. A shorter one
+/// would wake an idle agent needlessly.
 pub const TICK: Duration = Duration::from_millis(250);
 
-/// What an operator may set, and what the shell found out.
+/// The operator's settings, and the facts that the shell has found out about the machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
     pub info: AgentInfo,
-    /// Those of this release, and those that depend on the machine.
+    /// The capabilities of this release, plus those that depend on the machine.
     pub capabilities: Capabilities,
-    /// The GPUs that tasks may get, at least as many as there are in the resources. None: the machine has none that are known,
-    /// and tasks see whatever there is.
+    /// The GPUs that tasks may get. The list has at least as many as the agent's resources. If it is `None`, the agent
+    /// knows of no GPUs, and hides none from tasks.
     pub gpus: Option<Vec<GpuDevice>>,
-    /// The index of each name of a GPU, for programs that may open all GPUs of the machine. Other GPUs go by their names.
+    /// The index of each GPU, for programs that can open all GPUs of the machine. A GPU without an entry is passed to
+    /// them by its name.
     pub gpu_indexes: BTreeMap<GpuDevice, usize>,
     pub has_amd_gpus: bool,
-    /// The cores that tasks may be pinned to, in the order of preference. Empty: no task is pinned.
+    /// The cores that tasks may be pinned to, in order of preference. If the list is empty, no task is pinned.
     pub cores: Vec<u32>,
-    /// The kernel's boot id. Empty: unknown.
+    /// The kernel's boot id, or empty if it is unknown.
     pub boot_id: String,
     /// A secret that differs in every run of this agent. The tokens of executors are derived from it.
     pub nonce: String,
-    /// From the polite to the hard kill where a task says nothing.
+    /// The time between SIGTERM and SIGKILL for a task without its own grace period.
     pub kill_grace: Duration,
     /// How long an executor may take from its start to its subscription.
     pub registration_timeout: Duration,
-    /// How long an executor that lives may take to connect again.
+    /// How long a running executor may take to reconnect.
     pub reconnect_timeout: Duration,
-    /// How long an executor may take to end once it was told to, beyond the grace of its tasks.
+    /// How long an executor may take to exit after a shutdown request, in addition to the grace period of its tasks.
     pub shutdown_grace: Duration,
-    /// How long a built-in executor without tasks is kept: the next task starts faster.
+    /// How long the agent keeps a built-in executor without tasks, so that the next task starts faster.
     pub idle_timeout: Duration,
-    /// How long after its first sending an update is sent again; doubles each time.
+    /// The delay before an unacknowledged update is sent again. It doubles with each retry.
     pub retry_min: Duration,
-    /// The longest time between two sendings.
+    /// The longest delay between two retries of an update.
     pub retry_max: Duration,
-    /// How long a master may be silent before the first ping told its interval.
+    /// How long a master may be silent before it has admitted the agent. After that, the master's ping settings apply.
     pub master_timeout: Duration,
-    /// So many starts of a built-in executor in a row that came to nothing, and tasks that wait for it are given up.
+    /// How often in a row a built-in executor may die soon after its start. After that, its queued tasks fail.
     pub restarts_max: u32,
-    /// Between a built-in executor's unexpected end and its next start, from the second on; doubles each time.
+    /// The delay before a built-in executor is restarted for the second time in a row. It doubles with each further
+    /// restart. The first restart is immediate.
     pub restart_backoff: Duration,
-    /// Tasks that are over and acknowledged whose ids are remembered, so that none of them starts again.
+    /// How many ids of ended and acknowledged tasks the agent remembers, so that it never starts these tasks again.
     pub finished_max: usize,
-    /// Rules to break, for the simulator's own test.
+    /// The rules to break on purpose, to show that the simulator notices.
     pub sabotage: Sabotage,
 }
 

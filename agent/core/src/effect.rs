@@ -12,60 +12,61 @@ use proto_types::{
 };
 use std::sync::Arc;
 
-/// The number of a record of the journal, from 1 for the first of this run of the agent.
+/// The number of a journal record. It starts at 1 each time the agent's process starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogIndex(pub u64);
 
-/// Something to be done by the shell. Effects to one recipient leave in the order made.
+/// An action for the shell. The shell keeps the order of effects that have the same recipient.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Effect {
-    /// It may leave only once this record is in the journal, and for a master only once it is as safe as
-    /// [`Durability`](crate::Durability) says; none: at once.
+    /// The journal record that must be written before the shell carries out this effect, if any. An effect for a master
+    /// also waits until [`Durability`](crate::Durability) counts the record as safe.
     pub after: Option<LogIndex>,
     pub body: Body,
 }
 
-/// Whom an effect is for. Order matters among effects to one recipient only.
+/// The recipient of an effect. Order only matters among effects with the same recipient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Recipient {
     Journal,
     Master(LinkId),
     Executor(ConnectionId),
-    /// The machine: processes and directories.
+    /// The processes and directories of the agent's machine.
     Machine,
     ReadModel,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body {
-    /// Write this; indices count up without gaps.
+    /// Write this fact to the journal. The indexes count up without gaps.
     Append(LogIndex, Fact),
     ToMaster(LinkId, FromAgent),
-    /// End a link to a master and look for the leader anew.
+    /// Close a link to a master, and look for the leader again.
     CloseLink(LinkId, Closed),
     /// Send this to an executor. The shell fills in the sandboxes of launches.
     ToExecutor(ConnectionId, ToExecutor),
     CloseExecutor(ConnectionId, ExecutorCloseReason),
     StartExecutor(Box<ExecutorStart>),
-    /// An executor of an earlier run of the agent may live: say when it does not.
+    /// Watch an executor that an earlier run of the agent has started, and report when it is no longer running.
     WatchExecutor {
         framework: FrameworkId,
         executor: ExecutorId,
-        /// Which start of it.
+        /// Identifies one start of the executor.
         token: String,
     },
-    /// Kill the process of an executor, and say when it is dead. Of a custom one all that it started dies too.
+    /// Kill an executor's process, and report its exit. For a custom executor, also kill all processes that it has
+    /// started.
     KillExecutor {
         framework: FrameworkId,
         executor: ExecutorId,
-        /// Which start of it.
+        /// Identifies one start of the executor.
         token: String,
     },
-    /// The task is over. Nothing needs its sandbox any more: it may be removed when its time has come.
+    /// The task has ended, so its sandbox may be removed after the retention time.
     RetireSandbox(Box<PastTask>),
-    /// Remove the data of a volume, and say what came of it.
+    /// Remove the data of a volume, and report the result.
     WipeVolume(VolumeId),
-    /// Look up a Unix user, and say what came of it.
+    /// Look up a Unix user, and report the result.
     LookUpUser {
         name: String,
         /// Whether the master has asked.
@@ -77,10 +78,10 @@ pub enum Body {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Closed {
     Replaced,
-    /// The master is not the newest that was seen.
+    /// The master has a lower epoch than another master that the agent has seen.
     Deposed {
         epoch: Epoch,
-        /// The highest seen.
+        /// The highest epoch that the agent has seen.
         seen: Epoch,
     },
     Silent,
@@ -92,16 +93,16 @@ pub enum Closed {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExecutorCloseReason {
-    /// Another start of it has taken its tasks over: it ends without touching them.
+    /// A later start of the executor takes over its tasks. The executor exits and leaves them running.
     Superseded,
-    /// The agent does not know it: it ends its tasks and itself.
+    /// The agent does not know the executor. The executor stops its tasks and exits.
     Unknown,
-    /// It spoke before it subscribed, or twice.
+    /// The executor has sent a message before it subscribed, or has subscribed twice.
     ProtocolError(&'static str),
     Replaced,
 }
 
-/// A change of the state, for whoever shows it: the whole new record of what changed, or that it is no more.
+/// A change for the read model. It carries the whole new record of an object, or says that the object is gone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
     Agent(Box<AgentView>),
@@ -117,17 +118,17 @@ pub struct AgentView {
     pub cluster: Option<ClusterId>,
     pub epoch: Epoch,
     pub info: Arc<AgentInfo>,
-    /// Used by tasks and custom executors.
+    /// The resources that tasks and custom executors use.
     pub used: Resources,
-    /// Whether a master has admitted it on the present link.
+    /// Whether a master has admitted the agent on the current link.
     pub registered: bool,
-    /// The worst first.
+    /// The agent's conditions, the worst first.
     pub conditions: Vec<AgentCondition>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskView {
-    /// Its description; none once it is over.
+    /// The task's description. It is dropped when the task ends.
     pub info: Option<Arc<TaskInfo>>,
     pub executor: ExecutorId,
     pub role: Role,
@@ -137,12 +138,12 @@ pub struct TaskView {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecutorView {
-    /// What it uses besides its tasks.
+    /// The resources that the executor uses in addition to those of its tasks.
     pub resources: Resources,
     pub connected: bool,
-    /// Its process id; 0: not known yet.
+    /// The executor's process id, or 0 if it is not known yet.
     pub pid: u32,
-    /// The number of its tasks that are not over.
+    /// The number of its tasks that have not ended.
     pub tasks: usize,
     pub restarts: u32,
 }

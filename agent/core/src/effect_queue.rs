@@ -11,7 +11,7 @@ use std::sync::Arc;
 pub(crate) struct EffectQueue {
     pub(crate) effects: Vec<Effect>,
     appended: u64,
-    /// The record of the highest epoch seen: nothing leaves before it is stored.
+    /// The latest record that changed the agent's epoch or id. All later effects wait until it is stored.
     fence: Option<LogIndex>,
 }
 
@@ -33,7 +33,7 @@ impl EffectQueue {
 }
 
 impl Agent {
-    /// Journals a fact; what depends on it leaves after the index.
+    /// Appends a fact to the journal. Returns the record that dependent effects must wait for.
     pub(crate) fn append(&mut self, fact: Fact) -> Option<LogIndex> {
         let forgotten = match &fact {
             Fact::TaskLaunched(_) => self.breaks(Switch::ForgetLaunch),
@@ -47,7 +47,7 @@ impl Agent {
         if self.breaks(Switch::SendBeforeJournal) { None } else { Some(index) }
     }
 
-    /// Sends a message to the master, if there is a link. Nothing is sent on a refused or broken one.
+    /// Sends a message to the master. Without a link, the message is dropped.
     pub(crate) fn send_to_master(&mut self, after: Option<LogIndex>, message: FromAgent) {
         if let Some(link) = &self.link {
             self.out.push(after, Body::ToMaster(link.id, message));
@@ -66,7 +66,7 @@ impl Agent {
         self.config.sabotage.breaks(switch)
     }
 
-    /// Shows what changed to the read model.
+    /// Sends the changed tasks, the changed executors and the agent's own view to the read model.
     pub(crate) fn publish(&mut self) {
         for key in std::mem::take(&mut self.frameworks.touched_tasks) {
             let (after, change) = match self.frameworks.task(&key) {

@@ -12,13 +12,14 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) enum FrameworkState {
     #[default]
     Active,
-    /// All that is its ends.
+    /// The master has shut the framework down, so the agent stops its tasks and executors.
     ShutDown,
-    /// All that is its ends, and nobody waits for its updates: it was held under an id of the agent that is dead.
+    /// The agent was marked as gone, so it stops the framework's tasks and executors. No master will acknowledge their
+    /// updates.
     Abandoned,
 }
 
-/// A framework that has anything here.
+/// A framework that has tasks or executors on this agent.
 #[derive(Debug, Default)]
 pub(crate) struct Framework {
     pub(crate) state: FrameworkState,
@@ -26,19 +27,19 @@ pub(crate) struct Framework {
     pub(crate) executors: BTreeMap<ExecutorId, Executor>,
 }
 
-/// All frameworks, what they use, and what changed since it was last shown.
+/// All frameworks with the resources that they use. It also tracks the changes that the read model has not got yet.
 #[derive(Debug, Default)]
 pub(crate) struct Frameworks {
     pub(crate) all: BTreeMap<FrameworkId, Framework>,
-    /// Used by tasks that are not over and by custom executors, as the agent has it: what is reserved at run time is the
-    /// master's affair.
+    /// The resources of the live tasks and the custom executors. Reservations that were made at run time are ignored
+    /// here, because only the master tracks them.
     pub(crate) used: Resources,
     pub(crate) touched_tasks: BTreeSet<TaskKey>,
     pub(crate) touched_executors: BTreeSet<(FrameworkId, ExecutorId)>,
-    /// The tasks that have GPUs and are not over.
+    /// The live tasks that have GPUs.
     pub(crate) with_gpus: BTreeSet<TaskKey>,
     pub(crate) cores: CoreLoad,
-    /// The tasks of each group that are not over.
+    /// The live tasks of each task group.
     pub(crate) members: BTreeMap<GroupId, BTreeSet<TaskKey>>,
     groups: u64,
 }
@@ -48,7 +49,7 @@ impl Frameworks {
         self.all.get(&key.framework)?.tasks.get(&key.task)
     }
 
-    /// The task, to be changed; it will be shown anew.
+    /// Returns the task for a change, and marks it for the read model.
     pub(crate) fn change_task(&mut self, key: &TaskKey) -> Option<&mut Task> {
         let task = self.all.get_mut(&key.framework)?.tasks.get_mut(&key.task)?;
         if !self.touched_tasks.contains(key) {
@@ -61,14 +62,14 @@ impl Frameworks {
         self.all.get(framework)?.executors.get(executor)
     }
 
-    /// The executor, to be changed; it will be shown anew.
+    /// Returns the executor for a change, and marks it for the read model.
     pub(crate) fn change_executor(&mut self, framework: &FrameworkId, executor: &ExecutorId) -> Option<&mut Executor> {
         let found = self.all.get_mut(framework)?.executors.get_mut(executor)?;
         self.touched_executors.insert((framework.clone(), executor.clone()));
         Some(found)
     }
 
-    /// Takes a task in; while it is not over, its resources are used and its executor has it.
+    /// Adds a task. Unless it has ended, it counts towards the used resources, and is added to its executor.
     pub(crate) fn insert_task(&mut self, key: &TaskKey, task: Task) {
         let framework = self.all.entry(key.framework.clone()).or_default();
         if !task.is_over() {
@@ -125,7 +126,8 @@ impl Frameworks {
         self.all.iter().flat_map(of).collect()
     }
 
-    /// What came and went unseen need not be shown.
+    /// Unmarks the tasks and executors that no longer exist. After a replay of the journal, the read model has never
+    /// heard of them.
     pub(crate) fn untouch_absent(&mut self) {
         let all = &self.all;
         self.touched_tasks
@@ -139,7 +141,7 @@ impl Frameworks {
         GroupId(self.groups)
     }
 
-    /// Lets a framework go that has nothing here any more.
+    /// Removes a framework that has no tasks and no executors left.
     pub(crate) fn trim(&mut self, id: &FrameworkId) {
         if self.all.get(id).is_some_and(|framework| framework.executors.is_empty() && framework.tasks.is_empty()) {
             self.all.remove(id);

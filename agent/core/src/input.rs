@@ -5,17 +5,17 @@ use proto_types::{
 };
 use std::collections::BTreeSet;
 
-/// A link to a master: one control stream, numbered by the shell, never used twice, later ones higher.
+/// Identifies one control stream to a master. The shell gives each new link a higher number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LinkId(pub u64);
 
-/// A connection of an executor, numbered by the shell, never used twice.
+/// Identifies one connection of an executor. The shell never reuses a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnectionId(pub u64);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
-    /// Time has passed. Comes at least every [`crate::config::TICK`].
+    /// Time has passed. The shell sends this at least once per [`crate::config::TICK`].
     Tick,
     /// A link to a master is open; the agent registers on it.
     LinkOpened {
@@ -29,7 +29,7 @@ pub enum Input {
         epoch: Epoch,
         message: ToAgent,
     },
-    /// An executor said something. Its first message is its subscription.
+    /// An executor has sent a message. Its first message must be its subscription.
     FromExecutor {
         connection: ConnectionId,
         message: FromExecutor,
@@ -37,22 +37,22 @@ pub enum Input {
     ExecutorClosed {
         connection: ConnectionId,
     },
-    /// The process of an executor ended, could not be started, or is nowhere to be found.
+    /// An executor's process has ended, could not be started, or cannot be found.
     ExecutorExited {
         framework: FrameworkId,
         executor: ExecutorId,
-        /// Which start of it.
+        /// Identifies one start of the executor.
         token: String,
-        /// How, for people.
+        /// How the process has ended, as text for users.
         message: String,
-        /// Whether it is known to have exited with 0.
+        /// Whether the process is known to have exited with 0.
         is_success: bool,
     },
     /// A custom executor does not get these tasks, because their sandboxes cannot be made.
     SandboxesFailed {
         connection: ConnectionId,
         tasks: Vec<proto_types::TaskId>,
-        /// Why, for people.
+        /// The error, as text for users.
         message: String,
         is_machine_fault: bool,
     },
@@ -60,27 +60,27 @@ pub enum Input {
     ExecutorCannotStart {
         framework: FrameworkId,
         executor: ExecutorId,
-        /// Which start of it.
+        /// Identifies one start of the executor.
         token: String,
-        /// Why, for people.
+        /// The error, as text for users.
         message: String,
-        /// Its Unix user, if the lookup of that user has failed.
+        /// The executor's Unix user, if the lookup of that user has failed.
         unknown_user: Option<String>,
     },
     /// A custom executor has ended after the kernel killed some of its processes for lack of memory. Its exit follows.
     ExecutorOomKilled {
         framework: FrameworkId,
         executor: ExecutorId,
-        /// Which start of it.
+        /// Identifies one start of the executor.
         token: String,
-        /// How it ended and why, for people.
+        /// How and why the executor has ended, as text for users.
         message: String,
     },
-    /// An earlier run of the agent noted that it starts an executor, and ended before it did.
+    /// An earlier run of the agent journalled the start of an executor, but ended before it started the process.
     ExecutorNeverRan {
         framework: FrameworkId,
         executor: ExecutorId,
-        /// Which start of it.
+        /// Identifies one start of the executor.
         token: String,
     },
     VolumeWiped {
@@ -101,6 +101,6 @@ pub enum Input {
         is_known: bool,
         for_master: bool,
     },
-    /// End all tasks and executors, and take no more.
+    /// Stop all tasks and executors, and refuse further launches.
     EndAll,
 }

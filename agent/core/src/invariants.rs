@@ -1,4 +1,4 @@
-//! What must hold after every input, as named checks.
+//! The invariants that must hold after every input. Each check has a name.
 
 use crate::{
     Agent,
@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     pub rule: &'static str,
-    /// Where and how.
+    /// The affected object, and the values that break the rule.
     pub detail: String,
 }
 
@@ -81,7 +81,8 @@ impl Agent {
         }
     }
 
-    /// What is abandoned ends under the old id, and nothing else is held meanwhile.
+    /// Checks that a framework is abandoned exactly if the agent is gone, and that the agent keeps no needless state
+    /// for it.
     fn check_framework_state(&self, id: &FrameworkId, framework: &Framework, violations: &mut Vec<Violation>) {
         let abandoned = framework.state == FrameworkState::Abandoned;
         if abandoned != self.is_gone() {
@@ -110,7 +111,7 @@ impl Agent {
 fn check_tasks(id: &FrameworkId, framework: &Framework, violations: &mut Vec<Violation>) {
     for (task_id, task) in &framework.tasks {
         let numbers: Vec<u64> = task.unacknowledged.iter().map(|status| status.sequence).collect();
-        // Only a restart of the machine leaves a gap, before the end that it brings.
+        // A gap is only allowed where the agent has skipped numbers, because the journal may have lost updates.
         let follows = |pair: &[u64]| pair[1] == pair[0] + 1 || pair[1] > pair[0] + UPDATES_LOST_MAX;
         let in_order = numbers.windows(2).all(follows) && numbers.last().is_none_or(|last| *last == task.sequence);
         if !in_order {

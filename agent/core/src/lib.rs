@@ -1,4 +1,5 @@
-//! The agent as a synchronous function: what it knows, what it reacts to ([`Input`]) and what it does ([`Effect`]).
+//! The agent's logic as a synchronous function. It takes each [`Input`], changes its state, and returns [`Effect`]s.
+//! The caller, called the shell, does all I/O.
 //!
 //! ```text
 //!         master                        executors                     processes
@@ -13,12 +14,12 @@
 //!              Effect { after, body }: append, send, start, kill, changed
 //! ```
 //!
-//! **Architecture invariant:** no clock, no chance, no disk, no socket, no logging. Time comes in with every call;
-//! reports are values.
+//! **Architecture invariant:** this crate uses no clock, random numbers, disk, sockets or logging. The caller passes
+//! the time with every call, and gets reports back as values.
 //!
-//! **Architecture invariant:** a fact is appended before anything that depends on it leaves: the epoch before it is
-//! obeyed, the launch before the executor has it, the update before anybody receives it; and a master receives nothing
-//! that a crash of the machine could undo ([`Durability`]).
+//! **Architecture invariant:** the agent journals a fact before it acts on it. It writes an epoch before it obeys that
+//! master, a launch before the executor gets it, and an update before it sends it. A master receives nothing that a
+//! crash of the machine could undo ([`Durability`]).
 
 mod conditions;
 pub mod config;
@@ -80,21 +81,21 @@ pub struct Agent {
     in_transfer: BTreeSet<VolumeId>,
     timers: Timers,
     out: EffectQueue,
-    /// Executors started in this run.
+    /// The number of executor starts since the agent's process started.
     starts: u64,
-    /// Whether everything is being ended.
+    /// Whether the agent is stopping all its tasks and executors.
     ending: bool,
-    /// Whether the agent has less than is used since its resources were taken away from it.
+    /// Whether the agent was restarted with fewer resources than its tasks and executors use.
     shrunk: bool,
     last_ping: u64,
     conditions: conditions::Conditions,
     was_refused_as_copy: bool,
-    /// Whether the agent itself is to be shown anew.
+    /// Whether the read model needs a new [`AgentView`].
     touched: bool,
 }
 
 impl Agent {
-    /// Reacts to one input. Effects are appended in the order in which they are to be carried out.
+    /// Handles one input, and appends its effects in the order in which the shell must carry them out.
     pub fn handle(&mut self, now: Now, input: Input, effects: &mut Vec<Effect>) {
         self.now = now;
         match input {
@@ -140,8 +141,8 @@ impl Agent {
             .all(|framework| framework.executors.is_empty() && framework.tasks.values().all(tasks::Task::is_over))
     }
 
-    /// Whether an operator has given the agent up: what it had ends, and it has no new id yet. Once nothing is left, it
-    /// asks for one on the next link.
+    /// Whether an operator has marked the agent as gone, and it has no new id yet. Such an agent stops all its tasks
+    /// and executors, and then asks for a new id on its next link.
     #[must_use]
     pub fn is_gone(&self) -> bool {
         self.id.is_none() && self.cluster.is_some()

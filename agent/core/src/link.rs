@@ -67,7 +67,7 @@ impl Agent {
             return;
         }
         let registration_state = self.link.as_ref().map_or(RegistrationState::NotSent, |link| link.registration_state);
-        // Also a master with a lower epoch has to read the registration to its end, where it learns the higher one.
+        // A master with a lower epoch must also read the whole registration, because it learns the higher epoch there.
         if registration_state == RegistrationState::Sent && message == ToAgent::Ping(REGISTRATION_PING) {
             self.reset_master_timeout();
             return;
@@ -92,10 +92,10 @@ impl Agent {
         }
     }
 
-    /// What a master says that has admitted the agent.
+    /// Handles a message from the master that has admitted the agent.
     fn on_master_command(&mut self, message: ToAgent) {
         match message {
-            // Both are handled before the agent is admitted.
+            // `on_master` handles these two messages itself.
             ToAgent::Registered { .. } | ToAgent::Refused { .. } => {}
             ToAgent::Launch(launch) => self.on_launch(*launch),
             ToAgent::Kill { framework, tasks, policy, max_grace, reclaims } => {
@@ -134,7 +134,8 @@ impl Agent {
         self.close_link(link, Closed::Deposed { epoch, seen: self.epoch });
     }
 
-    /// Raises the fence. Only a master of the agent's own cluster may: epochs of others count differently.
+    /// Records a higher epoch, so that older masters are refused. Only call it for a master of the agent's own cluster,
+    /// because the epochs of different clusters cannot be compared.
     fn record_epoch(&mut self, epoch: Epoch) {
         if epoch > self.epoch {
             self.epoch = epoch;
@@ -143,7 +144,7 @@ impl Agent {
         }
     }
 
-    /// Whether a master took the agent for one of another cluster; its link is ended then.
+    /// Whether the master belongs to another cluster than the agent. If so, this also closes the link.
     fn is_other_cluster(&mut self, link: LinkId, cluster: &ClusterId) -> bool {
         let Some(ours) = self.cluster.as_ref().filter(|ours| *ours != cluster) else { return false };
         let message = format!("the master belongs to cluster {cluster}, but the agent belongs to cluster {ours}");
@@ -165,14 +166,14 @@ impl Agent {
         self.touched = true;
         self.reset_master_timeout();
         self.was_refused_as_copy = false;
-        // A master before 0.5 only learns it in this way.
+        // A master before 0.5 only learns of a full disk from a pong.
         if self.conditions.is_disk_full() {
             self.pong();
         }
     }
 
-    /// A refusal says nothing of the agent's own cluster, so that its epoch is no fence for others. What it says reaches
-    /// the operator whatever its epoch is.
+    /// Handles a refused registration. The master may belong to another cluster, so its epoch is not recorded. The
+    /// operator sees the reason whatever the epoch is, but only a current master may declare the agent gone.
     fn on_refused(&mut self, link: LinkId, epoch: Epoch, reason: RefusedReason, message: String) {
         if reason == RefusedReason::Gone && self.is_stale_epoch(epoch) {
             self.close_stale_link(link, epoch);
@@ -186,8 +187,8 @@ impl Agent {
         self.close_link(link, Closed::Refused { reason, message });
     }
 
-    /// An operator said that the agent is gone: everything ends, and nobody waits for it. Should another link be
-    /// opened, a new id is asked for once nothing is left.
+    /// Stops all frameworks, because an operator has marked the agent as gone. When no task or executor is left, the
+    /// agent asks for a new id on its next link.
     fn abandon(&mut self) {
         let frameworks: Vec<_> = self.frameworks.all.keys().cloned().collect();
         self.append(Fact::Abandoned);
@@ -198,8 +199,8 @@ impl Agent {
         }
     }
 
-    /// Registers on a new link. What an operator gave up ends before: a master offers all that a new agent has, and takes
-    /// it for idle.
+    /// Registers on a new link. An agent that is gone first waits until its old tasks and executors have ended, because
+    /// the master assumes that a new agent is idle, and offers all its resources.
     pub(crate) fn register_if_ready(&mut self) {
         let left = self.is_gone() && !self.frameworks.all.is_empty();
         let Some(link) =
@@ -212,7 +213,7 @@ impl Agent {
         self.register();
     }
 
-    /// Tells the master who the agent is and what it holds.
+    /// Sends the agent's description, tasks and executors to the master.
     fn register(&mut self) {
         let mut tasks = Vec::new();
         let mut executors = Vec::new();
@@ -249,7 +250,7 @@ impl Agent {
             task_format: TASK_FORMAT,
             capabilities: self.config.capabilities,
             places: self.places.report(self.now.monotonic),
-            // The driver reads them from the disk.
+            // The shell reads the volumes from the disk, and fills them in.
             volumes: Vec::new(),
             conditions: self.conditions.list(),
             boot: Boot { id: self.config.boot_id.clone(), was_refused_as_copy: self.was_refused_as_copy },

@@ -4,7 +4,7 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Switch {
     AcceptLowerEpoch,
-    /// Updates leave, and executors are told that they are safe, before they are journalled.
+    /// The agent forwards and acknowledges updates before it has journalled them.
     SendBeforeJournal,
     StartTwice,
     ForgetAcknowledgement,
@@ -15,7 +15,7 @@ pub enum Switch {
     NeverRetry,
     /// Tasks of an executor that died are started again instead of adopted.
     RestartInsteadOfAdopt,
-    /// Kills are forgotten while the executor is away.
+    /// The agent forgets a kill if the task's executor is not connected.
     ForgetKill,
     /// Updates that an executor sends again are taken as new.
     TakeUpdatesTwice,
@@ -65,7 +65,7 @@ impl Sabotage {
         self.broken.contains(&switch)
     }
 
-    /// Whether this rule is broken: it is not.
+    /// Always returns false, because this build cannot break rules.
     #[cfg(not(any(debug_assertions, feature = "sabotage")))]
     #[must_use]
     #[inline]

@@ -1,11 +1,11 @@
-//! Ends: of a framework, or of everything.
+//! Shuts down one framework, or all frameworks on the agent.
 
 use crate::{Agent, executors::Phase, frameworks::FrameworkState, journal::fact::Fact};
 use proto_types::{ExecutorId, FrameworkId, KillPolicy, TaskKey, executor_messages::ToExecutor, status::Reason};
 use std::time::Duration;
 
 impl Agent {
-    /// Ends all that is a framework's. Its updates still flow, unless nobody waits for them.
+    /// Stops a framework's tasks and executors. The agent still sends their updates, unless the framework is abandoned.
     pub(crate) fn on_shutdown_framework(&mut self, framework: &FrameworkId, framework_state: FrameworkState) {
         let Some(known) = self.frameworks.all.get_mut(framework) else { return };
         let begun = known.state != FrameworkState::Active;
@@ -29,6 +29,7 @@ impl Agent {
     }
 
     fn shut_down_framework(&mut self, framework: &FrameworkId, reason: Reason) {
+        // An abandoned framework is already removed if it had only ended tasks.
         let Some(known) = self.frameworks.all.get(framework) else { return };
         let executors: Vec<ExecutorId> = known.executors.keys().cloned().collect();
         let tasks: Vec<TaskKey> = known
@@ -39,7 +40,7 @@ impl Agent {
             .collect();
         for key in tasks {
             let built_in = self.frameworks.task(&key).is_some_and(|task| task.executor.is_built_in());
-            // Who would take it out of use is gone as well, or is not waited for.
+            // Draining would not help, because the framework is gone, or the agent does not wait for load balancers.
             let policy = KillPolicy::UNDRAINED;
             if built_in && let Some(connection) = self.kill(&key, policy, reason) {
                 self.send_to_executor(None, connection, ToExecutor::Kill { tasks: vec![key.task], policy });
@@ -50,7 +51,8 @@ impl Agent {
         }
     }
 
-    /// Tells an executor to end. The built-in one does so when its tasks are over: it must not leave any behind.
+    /// Tells an executor to exit. The built-in executor is only told once its tasks have ended, so that it leaves none
+    /// behind.
     pub(crate) fn shut_down_executor(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
         if executor.is_built_in() {
@@ -91,7 +93,7 @@ impl Agent {
         graces.max().unwrap_or(self.config.kill_grace)
     }
 
-    /// Forgets the tasks of an abandoned framework that are over: nobody will acknowledge their updates.
+    /// Forgets the ended tasks of an abandoned framework, because no master will acknowledge their updates.
     fn forget_ended_tasks(&mut self, framework: &FrameworkId) {
         let Some(known) = self.frameworks.all.get(framework) else { return };
         let over: Vec<_> = known
@@ -105,7 +107,7 @@ impl Agent {
 }
 
 impl Agent {
-    /// Goes on with an end that an earlier process of the agent began.
+    /// Continues a framework's shutdown that an earlier run of the agent has begun.
     pub(crate) fn resume_shutdown(&mut self, framework: &FrameworkId) {
         let Some(known) = self.frameworks.all.get(framework) else { return };
         let framework_state = known.state;

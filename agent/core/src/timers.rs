@@ -1,4 +1,4 @@
-//! What happens by itself, in order of time.
+//! The agent's timers, ordered by their deadlines.
 
 use proto_types::{ExecutorId, FrameworkId, TaskKey, VolumeId, time::Monotonic};
 use std::collections::BTreeMap;
@@ -8,13 +8,13 @@ pub(crate) enum Timer {
     MasterTimeout,
     /// A task's unacknowledged updates are sent again.
     Retry(TaskKey),
-    /// An executor did not do in time what it should have, or has been idle for too long: see its phase.
+    /// An executor has missed a deadline, or has been idle for too long. Its phase says which deadline this is.
     Executor(FrameworkId, ExecutorId),
-    /// A custom executor did not end a task by the limit of its kill.
+    /// A custom executor has not stopped a task by the deadline of its kill.
     KillLimit(TaskKey),
     /// The successors in the chain of this task have waited for too long.
     Chain(TaskKey),
-    /// The data of a volume could not be removed before.
+    /// The agent tries again to remove the data of a volume.
     Wipe(VolumeId),
 }
 

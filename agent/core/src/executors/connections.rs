@@ -13,7 +13,7 @@ use proto_types::{
 use std::collections::BTreeSet;
 
 impl Agent {
-    /// The executor that has this connection, and its Unix user unless that is the agent's.
+    /// Returns the executor on this connection, with its Unix user. The user is `None` if it runs as the agent's user.
     #[must_use]
     pub fn executor_of(&self, connection: ConnectionId) -> Option<(ExecutorId, Option<String>)> {
         let (framework, id) = self.connections.get(&connection)?;
@@ -43,6 +43,7 @@ impl Agent {
     }
 
     pub(crate) fn on_executor_closed(&mut self, connection: ConnectionId) {
+        // The connection is unknown if its executor never subscribed, or if the agent has closed it first.
         let Some((framework, id)) = self.connections.remove(&connection) else { return };
         let due = self.now.monotonic + self.config.reconnect_timeout;
         let Some(executor) = self.frameworks.change_executor(&framework, &id) else { return };
@@ -109,15 +110,15 @@ impl Agent {
     }
 
     fn send_subscribed(&mut self, connection: ConnectionId) {
-        // An agent whose id is dead still has executors to end; to them its name means nothing.
+        // An agent that is gone has no id, but must still stop its executors. They get a placeholder.
         let Some(agent) = self.id.clone().or_else(|| AgentId::new("none").ok()) else { return };
         let hostname = self.info.hostname.clone();
         let kill_grace = self.config.kill_grace;
         self.send_to_executor(None, connection, ToExecutor::Subscribed { agent, hostname, kill_grace });
     }
 
-    /// Compares what the executor has with what it should have: it gets what it does not know, and ends what it should
-    /// not have.
+    /// Compares the tasks that the executor reports with those that it should have. Sends it the missing tasks, and
+    /// tells it to kill the surplus ones.
     fn reconcile_tasks(
         &mut self,
         connection: ConnectionId,
@@ -151,7 +152,8 @@ impl Agent {
         self.send_kills(connection, &held);
     }
 
-    /// What an executor that is connected has to do next.
+    /// Shuts a newly connected executor down if its framework or the agent is stopping. Otherwise, an idle built-in
+    /// executor gets its idle timeout.
     fn resume_executor(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         let framework_state = self.frameworks.all.get(framework).map_or(FrameworkState::Active, |known| known.state);
         if framework_state != FrameworkState::Active || self.ending {

@@ -18,7 +18,8 @@ impl Agent {
         self.shut_down_executor(framework, id);
     }
 
-    /// Keeps a launch until its executor has ended, if that is ending, or is idle and outdated. Returns any other launch.
+    /// Holds a launch until the current custom executor has exited, if that executor is stopping, or is idle and has a
+    /// different description. Returns the launch if it can go ahead now.
     pub(crate) fn hold_for_next_executor(&mut self, order: AgentLaunch) -> Option<AgentLaunch> {
         let wanted = order.launch.executor.as_ref().filter(|wanted| !wanted.id.is_built_in());
         let Some(wanted) = wanted.filter(|_| self.takes_launches(&order.framework)) else { return Some(order) };
@@ -34,7 +35,8 @@ impl Agent {
         None
     }
 
-    /// Reports a task of a held launch as killed, with its group. Returns false if this is none.
+    /// Reports a task of a held launch as killed, together with its group. Returns false if no held launch has the
+    /// task.
     pub(crate) fn kill_held(&mut self, key: &TaskKey, reason: Reason, message: &str) -> bool {
         let Some(known) = self.frameworks.all.get_mut(&key.framework) else { return false };
         let mut killed = Vec::new();
@@ -53,13 +55,15 @@ impl Agent {
         !killed.is_empty()
     }
 
-    /// The next registration lacks their tasks, so these must not start afterwards.
+    /// Drops the held launches when the link ends. The next registration does not list their tasks, so they must not
+    /// start afterwards.
     pub(crate) fn forget_held_launches(&mut self) {
         let executors = self.frameworks.all.values_mut().flat_map(|known| known.executors.values_mut());
         executors.for_each(|executor| executor.held.clear());
     }
 
-    /// Takes the launches that can start after this executor's end. The others are refused while their framework is known.
+    /// Takes the launches that wait for this executor's exit. If the framework or the agent is stopping, they are
+    /// refused here, because the framework's state may be removed together with the executor.
     pub(super) fn take_held_launches(&mut self, framework: &FrameworkId, id: &ExecutorId) -> Vec<AgentLaunch> {
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return Vec::new() };
         let mut held = std::mem::take(&mut executor.held);
@@ -69,8 +73,9 @@ impl Agent {
         held
     }
 
-    /// An executor that stops when it is idle can miss a launch. After a crash, or if it never served a task, it may
-    /// have begun one without a word, and would do the same again.
+    /// Reports the tasks that a dead custom executor never got as DROPPED, so that the scheduler can launch them again.
+    /// That covers queued tasks. It covers sent tasks only if the executor has served a task and then exited with 0, as
+    /// an idle executor does. Any other executor may have started the task without reporting it, and would fail again.
     pub(super) fn drop_unstarted(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
         let has_stopped = executor.has_succeeded && executor.has_ended_task;
@@ -94,6 +99,7 @@ impl Agent {
         message: &str,
         is_machine_fault: bool,
     ) {
+        // The executor may have disconnected while the shell was creating the sandboxes.
         let Some((framework, _)) = self.connections.get(&connection).cloned() else { return };
         for task in tasks {
             let key = TaskKey { framework: framework.clone(), task };

@@ -15,14 +15,15 @@ use proto_types::{
 use sha2::{Digest, Sha256};
 use std::time::Duration;
 
-/// An executor that was connected for so long before it died did come to something: its next start is at once.
+/// An executor that was connected for this long counts as stable. If it dies, it is restarted without a delay.
 const STABLE_UPTIME: Duration = Duration::from_secs(60);
 
-/// How long the connection of a dead executor may take to end. It does so at once unless much waits in it.
+/// How long the agent waits for the connection of a dead executor to close. That only takes time if many messages are
+/// still unread.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Agent {
-    /// Starts the executor unless it is there.
+    /// Starts the executor unless it already exists.
     pub(crate) fn ensure_executor(
         &mut self,
         framework: &FrameworkId,
@@ -34,7 +35,7 @@ impl Agent {
             return;
         }
         let id = info.id.clone();
-        // The built-in executor runs as the agent, and each of its tasks as whom it says.
+        // The built-in executor runs as the agent's user, and switches to the right user for each task.
         let user = user.filter(|_| !id.is_built_in()).cloned();
         let token = self.next_token();
         let gpus = self.assign_gpus(&info.resources);
@@ -52,7 +53,7 @@ impl Agent {
         self.set_phase(framework, id, Phase::Starting, Some(self.config.registration_timeout));
     }
 
-    /// Starts a built-in executor again; what its earlier start had, or may have had, it is to adopt.
+    /// Starts an executor again. The new process adopts the tasks that were, or may have been, sent to the old one.
     fn restart(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         let token = self.next_token();
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
@@ -69,7 +70,7 @@ impl Agent {
         self.start(framework, id, start);
     }
 
-    /// Another start of the executor takes its tasks over: it numbers its updates anew.
+    /// Prepares an executor's tasks for its next start, which adopts them and numbers their updates from 1 again.
     pub(crate) fn orphan_tasks(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         for key in self.tasks_of(framework, id) {
             let Some(task) = self.frameworks.change_task(&key) else { continue };
@@ -81,7 +82,7 @@ impl Agent {
         }
     }
 
-    /// A token that says nothing about those of other executors.
+    /// Creates a token from which the tokens of other executors cannot be guessed.
     fn next_token(&mut self) -> String {
         self.starts += 1;
         let digest = Sha256::digest(format!("{}-{}", self.config.nonce, self.starts));
@@ -89,7 +90,7 @@ impl Agent {
         format!("{half:032x}")
     }
 
-    /// Changes an executor's phase, which has to end after `limit`.
+    /// Sets an executor's phase, and replaces its timer by one that fires after `limit`.
     pub(crate) fn set_phase(
         &mut self,
         framework: &FrameworkId,
@@ -136,7 +137,7 @@ impl Agent {
         }
     }
 
-    /// Has the process of an executor killed; what becomes of its tasks is decided when it is dead.
+    /// Tells the shell to kill an executor's process. The agent decides about its tasks when the process has exited.
     pub(crate) fn kill_executor(&mut self, framework: &FrameworkId, id: &ExecutorId, fault: Option<(Reason, String)>) {
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
         executor.fault = fault.or_else(|| executor.fault.take());
@@ -167,13 +168,14 @@ impl Agent {
         message: &str,
         is_success: bool,
     ) {
+        // The report may be late, and concern an executor that was removed or restarted since.
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
         if executor.token != token || executor.phase == Phase::RestartBackoff {
             return;
         }
         executor.has_succeeded = is_success;
         if executor.any_connection().is_some() {
-            // What it said last may still be on its way; the end of its connection comes after that.
+            // The executor's last messages may still be unread, so wait until its connection closes.
             executor.exited = Some(message.to_owned());
             let phase = executor.phase;
             self.set_phase(framework, id, phase, Some(DISCONNECT_TIMEOUT));
@@ -182,7 +184,7 @@ impl Agent {
         self.on_executor_dead(framework, id, message);
     }
 
-    /// Fails the tasks that wait for this start: another try would meet the same machine.
+    /// Fails the executor's queued tasks. The machine is at fault, so another start would fail too.
     pub(crate) fn on_executor_cannot_start(
         &mut self,
         framework: &FrameworkId,
@@ -197,7 +199,8 @@ impl Agent {
         }
     }
 
-    /// Starts an executor that an earlier run of the agent meant to start. The tasks that were meant for it cannot have begun.
+    /// Starts an executor that an earlier run of the agent journalled but never started. The tasks that were launched
+    /// for that start cannot have run, so they are queued again.
     pub(crate) fn on_executor_never_ran(&mut self, framework: &FrameworkId, id: &ExecutorId, token: &str) {
         if self.frameworks.executor(framework, id).is_none_or(|executor| executor.token != token) {
             return;
@@ -218,7 +221,7 @@ impl Agent {
         }
     }
 
-    /// The executor is dead, and all its messages have arrived.
+    /// Handles the death of an executor, after all its messages have arrived.
     pub(crate) fn on_executor_dead(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
         let was_stable = executor.connected_at.is_some_and(|since| self.now.monotonic.since(since) >= STABLE_UPTIME);
@@ -245,9 +248,8 @@ impl Agent {
         self.restart_or_remove(framework, id, message);
     }
 
-    /// Starts a dead built-in executor again if it has tasks, and lets it go if not. After too many starts in a row that
-    /// came to nothing, tasks that no start ever had are given up; of the others nobody can say that they ended, so it
-    /// is tried on.
+    /// Restarts a dead built-in executor if it has tasks, and removes it otherwise. After too many failed starts in a
+    /// row, its queued tasks fail. Its other tasks may still be running, so the agent keeps restarting it for them.
     fn restart_or_remove(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
         let restarts = executor.restarts;
@@ -268,7 +270,7 @@ impl Agent {
         }
     }
 
-    /// Tasks that wait for an executor that does not come are not started any more.
+    /// Fails the tasks that were never sent to this executor.
     fn fail_queued(
         &mut self,
         framework: &FrameworkId,
@@ -323,8 +325,10 @@ impl Agent {
         self.frameworks.trim(framework);
     }
 
-    /// A task of the executor is over: if that was the last, it idles, or ends if its framework does.
+    /// Checks whether a connected built-in executor has run out of tasks. If so, it gets its idle timeout, or is shut
+    /// down if its framework or the agent is stopping.
     pub(crate) fn on_task_over(&mut self, framework: &FrameworkId, id: &ExecutorId) {
+        // The framework or the executor may be missing, because a refused task ends without ever having an executor.
         let Some(known) = self.frameworks.all.get(framework) else { return };
         let framework_state = known.state;
         let Some(executor) = known.executors.get(id) else { return };
@@ -340,13 +344,13 @@ impl Agent {
         }
     }
 
-    /// A connected executor has a task again.
+    /// Cancels the idle timeout of a connected executor that gets a new task.
     pub(crate) fn stop_idling(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
         self.timers.cancel(executor.timer.take());
     }
 
-    /// The tasks of an executor that are not over.
+    /// The tasks of an executor that have not ended.
     pub(crate) fn tasks_of(&self, framework: &FrameworkId, id: &ExecutorId) -> Vec<TaskKey> {
         let tasks = self.frameworks.executor(framework, id).map(|executor| &executor.tasks).into_iter().flatten();
         tasks.map(|task| TaskKey { framework: framework.clone(), task: task.clone() }).collect()

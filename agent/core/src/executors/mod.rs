@@ -17,14 +17,14 @@ use std::{collections::BTreeSet, time::Duration};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
-    /// Started, not yet subscribed.
+    /// The executor was started, and has not subscribed yet.
     Starting,
     Connected(ConnectionId),
-    /// It lives, or may live, and should connect again.
+    /// The executor may still be running, and is expected to reconnect.
     Disconnected,
-    /// It died, and is started again when the timer is due.
+    /// The executor has died, and is restarted when its timer fires.
     RestartBackoff,
-    /// It was told to end. With a connection, as long as that lasts.
+    /// The executor was told to exit. The value is its connection, while that is open.
     ShuttingDown(Option<ConnectionId>),
     Killing,
 }
@@ -34,27 +34,27 @@ pub(crate) struct Executor {
     pub(crate) info: ExecutorInfo,
     pub(crate) role: Role,
     pub(crate) user: Option<String>,
-    /// Those of its own account.
+    /// The GPUs of the executor itself, without those of its tasks.
     pub(crate) gpus: Vec<GpuDevice>,
     pub(crate) token: String,
     pub(crate) phase: Phase,
     pub(crate) timer: Option<TimerKey>,
-    /// Its tasks that are not over.
+    /// The executor's tasks that have not ended.
     pub(crate) tasks: BTreeSet<TaskId>,
-    /// Starts in a row that came to nothing.
+    /// How often in a row the executor has died. The count starts again after a stable run or a requested exit.
     pub(crate) restarts: u32,
     pub(crate) pid: u32,
     pub(crate) capabilities: Capabilities,
-    /// Why its process is being killed, for the reports on its tasks.
+    /// Why the executor's process is being killed. This goes into the updates of its tasks.
     pub(crate) fault: Option<(Reason, String)>,
-    /// How its process ended, while what it said last is still on its way.
+    /// How the executor's process has ended. It is only set while the agent waits for the last messages.
     pub(crate) exited: Option<String>,
     pub(crate) connected_at: Option<Monotonic>,
-    /// Whether it has reported the end of a task.
+    /// Whether the executor has reported the end of any task.
     pub(crate) has_ended_task: bool,
-    /// Whether its process has exited with 0.
+    /// Whether the executor's process has exited with 0.
     pub(crate) has_succeeded: bool,
-    /// The launches that wait for its end, and then start it again. The journal does not have them.
+    /// The launches that wait until this executor has exited, and then start a new one. They are not in the journal.
     pub(crate) held: Vec<proto_types::link::AgentLaunch>,
 }
 
@@ -85,7 +85,8 @@ impl Executor {
         self.info.id.is_built_in()
     }
 
-    /// The connection on which it takes tasks; none once it is known to be dead, for what it is given then is lost.
+    /// The connection on which the executor takes tasks. It is `None` once the process has exited, because a task that
+    /// was sent then would be lost.
     pub(crate) fn connection(&self) -> Option<ConnectionId> {
         match self.phase {
             Phase::Connected(connection) if self.exited.is_none() => Some(connection),
@@ -110,7 +111,7 @@ impl Executor {
         }
     }
 
-    /// How long before the next start after one that came to nothing: the first time at once.
+    /// The delay before the next restart. The first restart in a row is immediate.
     pub(crate) fn restart_delay(&self, backoff: Duration) -> Duration {
         match self.restarts {
             0 | 1 => Duration::ZERO,
@@ -119,7 +120,7 @@ impl Executor {
     }
 }
 
-/// The executor built into Proffer. It uses no resources of its own account.
+/// Describes the built-in executor, which claims no resources for itself.
 pub(crate) fn built_in() -> ExecutorInfo {
     ExecutorInfo {
         id: ExecutorId::built_in(),

@@ -1,20 +1,20 @@
 //! Tracks which journal records would survive a crash of the machine.
 //!
-//! What is written survives the end of the agent's process; what is synced, that of the machine. Executors and tasks
-//! die with the machine, so for them it is enough that a record is written. A master and its frameworks live on: what
-//! they were told must still be true after a crash of the machine, or a task that was FINISHED would come back FAILED.
+//! A written record survives a crash of the agent's process. Only a synced record survives a crash of the machine.
+//! Executors and tasks die with the machine, so effects for them only wait for the write. Masters and frameworks
+//! outlive the machine, so effects for them wait for the sync. Otherwise, a FINISHED task could come back as FAILED.
 
 use crate::{Fact, LogIndex};
 
-/// How far the records of this run are safe.
+/// Counts the written and the synced records since the agent's process started.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Durability {
     written: u64,
-    /// The last record written that has to outlive the machine.
+    /// The last written record that needs a sync.
     wanted: u64,
-    /// Records that outlive the machine.
+    /// The last record that is synced.
     synced: u64,
-    /// Up to which record the sync that is under way makes safe.
+    /// The last record that the running sync covers, if a sync is running.
     under_way: Option<u64>,
 }
 
@@ -26,7 +26,8 @@ impl Durability {
         }
     }
 
-    /// Says whether a sync is to be started now; one at a time, so that those who wait for the next one share it.
+    /// Returns whether the caller must start a sync now. Only one sync runs at a time, so all records that are written
+    /// meanwhile share the next one.
     pub fn begin_sync(&mut self) -> bool {
         let begin = self.under_way.is_none() && self.wanted > self.synced;
         if begin {
@@ -39,12 +40,13 @@ impl Durability {
         self.synced = self.synced.max(self.under_way.take().unwrap_or_default());
     }
 
-    /// Everything written so far outlives the machine.
+    /// Records that everything written so far is synced.
     pub fn synced_all(&mut self) {
         self.synced = self.written;
     }
 
-    /// What rests on records up to here may be told to a master: each of them is as safe as it has to be.
+    /// The last record that messages to a master may depend on. All records up to it are written, and synced if they
+    /// need that.
     #[must_use]
     pub fn safe(&self) -> LogIndex {
         LogIndex(if self.wanted > self.synced { self.synced } else { self.written })

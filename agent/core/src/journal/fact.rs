@@ -8,14 +8,14 @@ use std::{collections::BTreeMap, sync::Arc};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fact {
-    /// The agent got its id and cluster.
+    /// The master has given the agent its id and its cluster.
     Identified {
         agent: AgentId,
         cluster: ClusterId,
     },
-    /// An operator said that the agent is gone: its id is dead, and nobody waits for what it holds.
+    /// An operator has marked the agent as gone. Its id is no longer valid, and no master waits for its updates.
     Abandoned,
-    /// The agent saw a higher epoch; from here on it refuses lower ones.
+    /// The agent has seen a higher epoch, and refuses lower ones from now on.
     EpochSeen(Epoch),
     ExecutorStarting(Box<ExecutorStart>),
     ExecutorEnded {
@@ -25,17 +25,17 @@ pub enum Fact {
     /// Tasks are about to be handed to their executor.
     TaskLaunched(Box<LaunchRecord>),
     UpdateMade(Box<UpdateRecord>),
-    /// Updates up to a number were acknowledged, or are not kept until they are. After its terminal one a task is
-    /// forgotten.
+    /// A task's updates up to this number were acknowledged, or were dropped because too many were waiting. If that
+    /// includes the terminal update, the agent forgets the task.
     UpdateAcknowledged {
         key: TaskKey,
         sequence: u64,
     },
     FrameworkShutDown(FrameworkId),
-    /// Ids of tasks that are over and forgotten, and must not start again.
+    /// The ids of ended tasks that the agent no longer keeps. These tasks must not start again.
     TasksForgotten {
         framework: FrameworkId,
-        /// Which, the oldest first.
+        /// The ids, the oldest first.
         tasks: Vec<TaskId>,
     },
 }
@@ -43,14 +43,14 @@ pub enum Fact {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecutorStart {
     pub framework: FrameworkId,
-    /// The executor; the built-in one has the id `built-in`.
+    /// The executor's description. The built-in executor has the id `built-in`.
     pub info: ExecutorInfo,
-    /// Proves to the agent that it started the executor; another one for each start.
+    /// The secret with which the executor proves that the agent has started it. Each start gets a new one.
     pub token: String,
     pub role: Role,
-    /// As whom it runs; none: as the agent.
+    /// The executor's Unix user. Without one, it runs as the agent's user.
     pub user: Option<String>,
-    /// The GPUs of its own account.
+    /// The GPUs of the executor itself, without those of its tasks.
     pub gpus: Vec<GpuDevice>,
 }
 
@@ -61,7 +61,7 @@ pub struct LaunchRecord {
     pub tasks: Vec<Arc<TaskInfo>>,
     pub group: bool,
     pub role: Role,
-    /// As whom they run if they name nobody.
+    /// The Unix user for the tasks that name none.
     pub user: Option<String>,
     pub gpus: BTreeMap<TaskId, Vec<GpuDevice>>,
 }
@@ -69,22 +69,22 @@ pub struct LaunchRecord {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UpdateRecord {
     pub framework: FrameworkId,
-    /// The report, with its sequence.
+    /// The update, with its sequence number.
     pub status: TaskStatus,
-    /// The executor's number of it; 0: the agent made it.
+    /// The number that the executor gave the update, or 0 if the agent has created it.
     pub number: u64,
     pub role: Role,
 }
 
 impl Fact {
-    /// Whether it must outlive the machine, and nothing that depends on it may happen before it does.
+    /// Whether the fact must be synced before any effect that depends on it is carried out.
     #[must_use]
     pub fn must_be_synced(&self) -> bool {
         matches!(self, Self::Identified { .. } | Self::Abandoned | Self::EpochSeen(_))
     }
 
-    /// Whether it has to outlive the machine before a master learns of it. After a crash of the machine nothing runs there
-    /// any more, so that a lost launch or start does no harm; a lost end of a task would be reported again, as a failure.
+    /// Whether the fact must be synced before a master learns of it. A lost launch or start does no harm, because
+    /// nothing runs after a crash of the machine. But a task whose end was lost would be reported again, as failed.
     #[must_use]
     pub fn should_be_synced(&self) -> bool {
         match self {

@@ -18,17 +18,17 @@ use std::{
     sync::Arc,
 };
 
-/// How many updates of one task may be missing at the end of a journal: a machine that goes down loses those that are not
-/// ends, which are written but not synced; a damaged file may lack any. The updates made afterwards are numbered beyond all
-/// of them, since a master that has an update of a number takes another one of that number for a repetition.
+/// The most updates of one task that a journal is assumed to have lost. A crash of the machine can lose non-terminal
+/// updates, because they are not synced, and a damaged file can lack any update. The agent then skips this many
+/// numbers, because a master would take a new update with a known number for a duplicate.
 pub(crate) const UPDATES_LOST_MAX: u64 = 1_000_000;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Recovered {
     pub facts: Vec<Fact>,
-    /// Whether the machine was started since: nothing that ran then runs now.
+    /// Whether the machine has rebooted since the journal was written. If so, no task or executor has survived.
     pub rebooted: bool,
-    /// Whether records may be missing that were written, and that others already know of.
+    /// Whether the journal may have lost records that masters or executors already know of.
     pub incomplete: bool,
 }
 
@@ -156,15 +156,17 @@ impl Agent {
     fn allow_for_lost_updates(&mut self) {
         for key in self.frameworks.select(|task| !task.is_over()) {
             if let Some(task) = self.frameworks.change_task(&key) {
-                // An earlier run may have skipped too, without a journal in which to say so.
+                // An earlier run may have skipped numbers too, and failed to journal that. The wall clock stays ahead
+                // of them.
                 task.sequence = (task.sequence + UPDATES_LOST_MAX).max(self.now.wall.0);
-                // A lost update may have told the scheduler that the task will never start.
+                // A lost update may have told the scheduler that the task will never start, so only adopt it.
                 task.delivery = Delivery::Orphaned;
             }
         }
     }
 
-    /// Goes on where the old process ended: executors that may live are expected, what cannot live has ended.
+    /// Continues the work of the agent's previous process. It waits for executors that may have survived, and fails the
+    /// tasks that cannot have survived.
     fn resume(&mut self, rebooted: bool) {
         for key in self.frameworks.select(|task| !task.unacknowledged.is_empty()) {
             self.arm_retry(&key, true);

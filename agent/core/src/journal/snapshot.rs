@@ -1,4 +1,4 @@
-//! Expresses the agent's state as the fewest facts. Each new journal file begins with such a snapshot.
+//! Expresses the agent's state as a short list of facts. Each new journal file begins with such a snapshot.
 
 use super::fact::{ExecutorStart, Fact, LaunchRecord, UpdateRecord};
 use crate::{
@@ -16,11 +16,11 @@ use std::{
     sync::Arc,
 };
 
-/// What the tasks of one launch record have in common.
+/// The executor, role, user and group that the tasks of one launch record share.
 type Launched = (ExecutorId, Role, Option<String>, Option<GroupId>);
 
 impl Agent {
-    /// The facts that rebuild the agent as it is after everything that it has appended.
+    /// Returns facts from which the agent's current state can be rebuilt.
     #[must_use]
     pub fn snapshot(&self) -> Vec<Fact> {
         let mut facts = vec![Fact::EpochSeen(self.epoch)];
@@ -32,7 +32,7 @@ impl Agent {
         }
         match (self.id.clone(), self.cluster.clone(), AgentId::new("none")) {
             (Some(agent), Some(cluster), _) => facts.push(Fact::Identified { agent, cluster }),
-            // The agent has no id at present, and its cluster all the same: nobody reads the one that is abandoned next.
+            // The agent is gone, so it has a cluster but no id. `Abandoned` discards the placeholder id at once.
             (None, Some(cluster), Ok(agent)) => facts.extend([Fact::Identified { agent, cluster }, Fact::Abandoned]),
             _ => {}
         }
@@ -56,7 +56,7 @@ fn framework_facts(id: &FrameworkId, framework: &Framework, facts: &mut Vec<Fact
     let (outlived, present): (Vec<_>, Vec<_>) = active.partition(|task| task.outlived);
     let orphaning: BTreeSet<_> = outlived.iter().map(|task| &task.executor).collect();
     launch_facts(id, outlived, facts);
-    // Another start makes orphans of what was launched before it.
+    // Repeating an executor's start makes a replay treat the tasks above as orphaned, but not those below.
     let again = orphaning.into_iter().filter_map(|executor| framework.executors.get(executor));
     facts.extend(again.map(starting));
     launch_facts(id, present, facts);
@@ -68,7 +68,7 @@ fn framework_facts(id: &FrameworkId, framework: &Framework, facts: &mut Vec<Fact
     }
 }
 
-/// The launches of these tasks, in records of a bounded size. A group is one record, as it was when it came.
+/// Appends the launches of these tasks in records of bounded size. A task group always stays in one record.
 fn launch_facts(id: &FrameworkId, tasks: Vec<&Task>, facts: &mut Vec<Fact>) {
     let mut launches: BTreeMap<Launched, Vec<Arc<TaskInfo>>> = BTreeMap::new();
     let mut gpus: BTreeMap<TaskId, Vec<GpuDevice>> = BTreeMap::new();

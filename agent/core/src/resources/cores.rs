@@ -1,4 +1,5 @@
-//! Exclusive cores. The assignment is a variable of the task, so the journal and the executor receive it with the task.
+//! Assigns exclusive cores. The assignment is stored in an environment variable of the task, so that it reaches the
+//! journal and the executor with the task.
 
 use crate::Agent;
 use proto_types::{ResourceName, TaskInfo};

@@ -7,11 +7,11 @@ use std::{
     sync::Arc,
 };
 
-/// These choose among the GPUs that ROCm shows, so values from elsewhere would hide a process's GPUs.
+/// These variables select among the GPUs that ROCm shows, so inherited values would hide a process's own GPUs.
 const AFTER_ROCM: [&str; 3] = [GpuDevice::CUDA_VARIABLE, "HIP_VISIBLE_DEVICES", "GPU_DEVICE_ORDINAL"];
 
 impl Agent {
-    /// GPUs for something with these resources. None if the agent does not know its GPUs.
+    /// Chooses free GPUs for these resources. The result is empty if the agent does not know its GPUs.
     pub(crate) fn assign_gpus(&self, resources: &Resources) -> Vec<GpuDevice> {
         self.assign_free(resources, &mut None)
     }
@@ -31,7 +31,7 @@ impl Agent {
         tasks.iter().zip(pinned).filter_map(assign).collect()
     }
 
-    /// Takes the GPUs that a task names off those that are free, or says why it cannot have them.
+    /// Removes a task's pinned GPUs from `free` and returns them, or says why the task cannot have them.
     pub(crate) fn take_pinned(
         &self,
         task: &TaskInfo,
@@ -59,16 +59,17 @@ impl Agent {
         Ok(taken)
     }
 
-    /// The same for a GPU's index, UUID and CDI name, such as `nvidia.com/gpu=0`.
+    /// Returns one canonical name for a GPU, whether it is given by index, by UUID, or by a CDI name such as
+    /// `nvidia.com/gpu=0`.
     fn plain_name(&self, gpu: &GpuDevice) -> GpuDevice {
         let name = gpu.to_string().split_once('=').and_then(|(_, name)| name.parse().ok());
         let name: GpuDevice = name.unwrap_or_else(|| gpu.clone());
         self.gpu_index(&name).unwrap_or(name)
     }
 
-    /// Takes GPUs off those that are free, which are searched for only if any are needed.
+    /// Takes the GPUs for these resources from `free`. If `free` is `None`, it is only computed when a GPU is needed.
     pub(crate) fn assign_free(&self, resources: &Resources, free: &mut Option<Vec<GpuDevice>>) -> Vec<GpuDevice> {
-        // Parts of GPUs are refused now. A task that has one since an earlier release has no GPU of its own.
+        // An earlier release may have launched a task with a fraction of a GPU. Such a task gets no GPU of its own.
         self.take_free(resources.gpus().unwrap_or(0), free)
     }
 
@@ -80,7 +81,8 @@ impl Agent {
         free.drain(..count.min(free.len())).collect()
     }
 
-    /// Other tasks get the first GPUs, so the last ones are the most likely to be free again later.
+    /// Takes the last free GPUs, and the avoided ones only if it must. Other tasks get the first GPUs, so the last ones
+    /// are the most likely to be free again later.
     fn take_last(&self, count: usize, avoided: &[GpuDevice], free: &mut Option<Vec<GpuDevice>>) -> Vec<GpuDevice> {
         let avoided: Vec<_> = avoided.iter().map(|gpu| self.plain_name(gpu)).collect();
         let free = free.get_or_insert_with(|| self.free_gpus());
@@ -94,7 +96,7 @@ impl Agent {
     }
 
     fn free_gpus(&self) -> Vec<GpuDevice> {
-        // An earlier start may have assigned a GPU by its index, before the driver told its UUID.
+        // An earlier run of the agent may have assigned a GPU by its index, because it did not know the UUID yet.
         let identity = |gpu: &GpuDevice| self.gpu_index(gpu).unwrap_or_else(|| gpu.clone());
         let held: BTreeSet<GpuDevice> = self.held_gpus().map(identity).collect();
         self.config.gpus.iter().flatten().filter(|gpu| !held.contains(&identity(gpu))).cloned().collect()
@@ -110,7 +112,8 @@ impl Agent {
         tasks.flat_map(|task| &task.gpus).chain(executors.flat_map(|executor| &executor.gpus))
     }
 
-    /// Assigns GPUs to what an earlier release launched without, so that nothing else gets them.
+    /// Assigns GPUs to the tasks and executors that an earlier release launched without an assignment. Otherwise, new
+    /// tasks could get the same GPUs.
     pub(crate) fn assign_missing_gpus(&mut self) {
         let mut free = Some(self.free_gpus());
         for (framework, id) in self.frameworks.all_executors() {
@@ -133,7 +136,7 @@ impl Agent {
         }
     }
 
-    /// The task with the variables that show it its own GPUs, and no others.
+    /// Adds the variables that let a task see its own GPUs and no others.
     pub(crate) fn show_gpus(&self, info: Arc<TaskInfo>, gpus: &[GpuDevice]) -> Arc<TaskInfo> {
         // An agent that does not know its GPUs has nothing to hide.
         if self.config.gpus.is_none() {
@@ -145,8 +148,8 @@ impl Agent {
         Arc::new(info)
     }
 
-    /// Sets the variables by which programs find these GPUs. They win over what a user's own environment says, which may
-    /// come from another machine. The built-in executor renumbers the GPUs of a process that cannot open the others.
+    /// Sets the variables through which programs find these GPUs. They override the user's values, which may come from
+    /// another machine. If a process can open only its own GPUs, the built-in executor renumbers them later.
     pub(crate) fn set_gpu_variables(
         &self,
         environment: &mut BTreeMap<String, String>,

@@ -4,11 +4,12 @@ use crate::{Agent, Body, timers::Timer};
 use proto_types::{TaskInfo, VolumeId, link::FromAgent};
 use std::time::Duration;
 
-/// Between tries to remove the data of a volume that is in use, or cannot be removed.
+/// The delay before the agent tries again to wipe a volume that was in use, or could not be removed.
 const RETRY: Duration = Duration::from_secs(10);
 
 impl Agent {
-    /// Data that is being removed already is not removed again: a new volume may have its name by then.
+    /// Starts wiping the volumes. A running wipe is not repeated, because the second one could hit a new volume with
+    /// the same id.
     pub(crate) fn on_wipe(&mut self, volumes: Vec<VolumeId>) {
         for volume in volumes {
             if self.wiping.insert(volume.clone()) {
@@ -17,7 +18,8 @@ impl Agent {
         }
     }
 
-    /// The master knows that no task uses the volume; but what a task uses stays until its end, whoever errs.
+    /// Wipes a volume, or tries again later if it is in use. The master should only order this for unused volumes, but
+    /// a mistake there must not remove the data of a running task.
     pub(crate) fn wipe(&mut self, volume: VolumeId) {
         if self.user_of(&volume).is_some() || self.in_transfer.contains(&volume) {
             self.timers.set(self.now.monotonic + RETRY, Timer::Wipe(volume));
@@ -46,7 +48,7 @@ impl Agent {
         tasks.filter_map(|task| task.info.as_deref())
     }
 
-    /// Why a new task cannot have one of its volumes now. None if it can have all of them.
+    /// Says why a new task cannot use one of its volumes now, or returns `None` if it can use them all.
     pub(crate) fn volume_conflict(&self, task: &TaskInfo) -> Option<String> {
         task.own_volumes().find_map(|volume| {
             if self.wiping.contains(volume) {
@@ -55,7 +57,8 @@ impl Agent {
             if self.in_transfer.contains(volume) {
                 return Some(format!("volume {volume} is being exported or imported; launch again afterwards"));
             }
-            // Masters of the first release offer a group's volume as soon as its owner has ended.
+            // This happens with masters of the first release. They offer a group's volume as soon as the task that owns
+            // it has ended, even if another task still mounts it.
             let borrower = self.running().find(|other| other.borrowed_volumes().any(|used| used == volume))?;
             Some(format!("task {} still mounts volume {volume}; launch again when it has ended", borrower.id))
         })

@@ -1,4 +1,4 @@
-//! The ids of tasks that are over and forgotten. None of them may start again.
+//! The ids of ended tasks that the agent no longer keeps. None of these tasks may start again.
 
 use proto_types::{FrameworkId, TaskId, TaskKey};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -14,7 +14,7 @@ impl Forgotten {
         self.keys.contains(key)
     }
 
-    /// Remembers one more, and lets the oldest go where there are more than `max`.
+    /// Adds an id, and drops the oldest ones if there are more than `max`.
     pub(crate) fn insert(&mut self, key: TaskKey, max: usize) {
         if !self.keys.insert(key.clone()) {
             return;

@@ -13,10 +13,11 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// The message of a task that no executor has seen.
+/// The message for a task that is killed before any executor has seen it.
 const KILLED_EARLY: &str = "killed before it was started";
 
-/// A custom executor gets this beyond a task's own times. Killing the executor also ends its other tasks.
+/// The extra time that a custom executor gets to stop a task, after the drain time and the grace period. It is
+/// generous, because killing the executor also ends its other tasks.
 const SLOW_KILL_MARGIN: Duration = Duration::from_secs(20);
 
 impl Agent {
@@ -45,7 +46,7 @@ impl Agent {
         }
     }
 
-    /// The agent reports why these tasks end, because a new leader would not know.
+    /// Marks tasks as reclaimed. The agent puts that reason into their updates, because a new leader would not know it.
     pub(crate) fn mark_reclaimed(&mut self, framework: &FrameworkId, tasks: &[TaskId]) {
         for task in tasks {
             if let Some(task) =
@@ -56,8 +57,8 @@ impl Agent {
         }
     }
 
-    /// How long a task gets, whoever says so, but no more than `most` in all: what is too much is taken from its drain, and
-    /// only then from its own time to end.
+    /// Completes a kill policy with the task's and the agent's defaults, and limits its total time. The drain time is
+    /// shortened first, and then the grace period.
     fn limit_kill_policy(&self, key: &TaskKey, given: KillPolicy, most: Duration) -> KillPolicy {
         let own = self.frameworks.task(key).and_then(|task| task.info.as_ref()).map(|info| info.kill_policy);
         let policy = given.or(own.unwrap_or_default());
@@ -66,14 +67,15 @@ impl Agent {
         KillPolicy { drain: Some(drain), grace: Some(grace) }
     }
 
-    /// The task's times count from when its executor hears of the kill.
+    /// Sets the deadline for a kill that is sent now. The drain time and the grace period start when the executor gets
+    /// the kill.
     fn limit_sent_kill(&mut self, key: &TaskKey, policy: KillPolicy) {
         let KillPolicy { drain, grace } = self.limit_kill_policy(key, policy, Duration::MAX);
         self.limit_kill(key, [drain, grace].into_iter().flatten().fold(SLOW_KILL_MARGIN, Duration::saturating_add));
     }
 
-    /// A custom executor that hangs must not hold a task for longer than whoever has it killed allows. The built-in one
-    /// kills hard by itself. A limit that was set before is not put off.
+    /// Sets the deadline by which a custom executor must have stopped a task, so that a hanging executor cannot keep it
+    /// running. An earlier deadline stays. The built-in executor needs none, because it sends SIGKILL by itself.
     fn limit_kill(&mut self, key: &TaskKey, most: Duration) {
         let due = self.now.monotonic + most.saturating_add(self.config.shutdown_grace);
         let own = |task: &&Task| !task.is_over() && !task.executor.is_built_in();
@@ -89,7 +91,7 @@ impl Agent {
         }
     }
 
-    /// The executor did not do what it was told: it is destroyed with all that it started.
+    /// Kills a custom executor and all its processes, because it has not stopped a task in time.
     pub(crate) fn on_kill_limit(&mut self, key: &TaskKey) {
         let Some(task) = self.frameworks.task(key).filter(|task| !task.is_over()) else { return };
         let id = task.executor.clone();
@@ -101,7 +103,7 @@ impl Agent {
         self.kill_executor(&key.framework, &id, Some((Reason::ExecutorTerminated, message)));
     }
 
-    /// Notes the kill. Says on which connection the task's executor is to be notified now.
+    /// Records the kill. If the task's executor must be told now, returns its connection.
     pub(crate) fn kill(&mut self, key: &TaskKey, policy: KillPolicy, reason: Reason) -> Option<ConnectionId> {
         let Some(task) = self.frameworks.task(key) else {
             if !self.end_successor(key, TaskState::Killed, reason, KILLED_EARLY)
@@ -128,7 +130,7 @@ impl Agent {
         connection
     }
 
-    /// Ends a task that its executor has never seen, and with it those of its group.
+    /// Ends a task that its executor has never seen, together with the rest of its group.
     fn kill_queued(&mut self, key: &TaskKey, reason: Reason) {
         let group = self.frameworks.task(key).and_then(|task| task.group);
         let members = group.and_then(|group| self.frameworks.members.get(&group).cloned());
@@ -151,7 +153,8 @@ impl Agent {
         }
     }
 
-    /// An executor outlives an upgrade of its agent, so it may only know the text form.
+    /// Passes a control to the built-in executor. An executor outlives an upgrade of its agent, so it may only
+    /// understand the text form.
     pub(crate) fn on_control_task(&mut self, framework: &FrameworkId, control: TaskControl) {
         if control.drops_successors {
             let first = TaskKey { framework: framework.clone(), task: control.task.clone() };

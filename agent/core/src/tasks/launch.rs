@@ -61,8 +61,8 @@ impl Agent {
         self.record_launch(record);
     }
 
-    /// The tasks whose ids were never used here. A launch that comes twice is passed over; an id that was used by a
-    /// task that is over and forgotten is refused.
+    /// Returns the tasks whose ids are new on this agent. It skips a task that the agent already has, and refuses one
+    /// whose id belongs to a forgotten task.
     fn filter_new_tasks(
         &mut self,
         framework: &FrameworkId,
@@ -102,7 +102,7 @@ impl Agent {
             return dropped(Reason::AgentDisconnected, "the agent is stopping");
         }
         if let Some(fault) = &self.conditions.unwritable {
-            // After a restart, the agent would not know the task.
+            // The launch cannot be journalled, so the agent would not know the task after a restart.
             return dropped(Reason::AgentDisconnected, &fault.message);
         }
         let Some(known) = self.frameworks.all.get(framework) else { return Ok(()) };
@@ -119,7 +119,7 @@ impl Agent {
         }
     }
 
-    /// The tasks for which there is room; the others are dropped. A group fits as a whole or not at all.
+    /// Returns the tasks that fit into the free resources, and drops the others. A group fits as a whole or not at all.
     fn fit(
         &mut self,
         framework: &FrameworkId,
@@ -174,7 +174,8 @@ impl Agent {
         accepted
     }
 
-    /// The tasks that want whole GPUs or none. Masters of the first release let others pass.
+    /// Refuses tasks that request a fraction of a GPU, and returns the others. Masters of the first release do not
+    /// check this.
     fn refuse_parts_of_gpus(
         &mut self,
         framework: &FrameworkId,
@@ -195,7 +196,7 @@ impl Agent {
         whole
     }
 
-    /// Reports the tasks as not started. Nothing is left for the caller to start.
+    /// Reports the tasks as not started. Returns an empty list, which callers use as the accepted tasks.
     fn refuse(
         &mut self,
         framework: &FrameworkId,
@@ -211,8 +212,8 @@ impl Agent {
         Vec::new()
     }
 
-    /// Says of a custom executor none of whose tasks was taken that it is not here: the master counts it as there since
-    /// it sent the launch.
+    /// Tells the master that a custom executor has exited, if it was not started because all its tasks were refused.
+    /// The master has counted the executor's resources since it sent the launch.
     fn refuse_executor(&mut self, framework: &FrameworkId, executor: &ExecutorId) {
         if !executor.is_built_in() && self.frameworks.executor(framework, executor).is_none() {
             let message = "none of its tasks was accepted".to_owned();
@@ -222,7 +223,8 @@ impl Agent {
         }
     }
 
-    /// Reports on a task that is not held: the report itself is held until it is acknowledged.
+    /// Sends a terminal update for a task that was never launched here. The task stays in the table until that update
+    /// is acknowledged.
     pub(crate) fn report_not_launched(
         &mut self,
         key: &TaskKey,
@@ -262,7 +264,8 @@ impl Agent {
         }
     }
 
-    /// The task's built-in executor, if it is of an earlier release. It would ignore what it does not know of the task.
+    /// Returns the task's built-in executor if it lacks a current capability. Such an executor would silently ignore
+    /// the newer features of the task.
     fn outdated_executor_of(&self, key: &TaskKey) -> Option<(FrameworkId, ExecutorId)> {
         let task = self.frameworks.task(key)?;
         let executor = self.frameworks.executor(&key.framework, &task.executor)?;
@@ -270,10 +273,10 @@ impl Agent {
         (executor.is_built_in() && !is_current).then(|| (key.framework.clone(), task.executor.clone()))
     }
 
-    /// Hands tasks to their executor, groups as groups.
+    /// Sends tasks to their executor. Each task group gets a message of its own.
     pub(crate) fn deliver(&mut self, connection: ConnectionId, keys: Vec<TaskKey>) {
         if let Some((framework, executor)) = keys.iter().find_map(|key| self.outdated_executor_of(key)) {
-            // Its successor takes over the running tasks, and gets these.
+            // The executor's replacement adopts the running tasks, and then gets these new ones.
             return self.kill_executor(&framework, &executor, None);
         }
         let mut parts: BTreeMap<Option<crate::tasks::GroupId>, (Option<crate::LogIndex>, Vec<TaskLaunch>)> =
@@ -297,7 +300,7 @@ impl Agent {
         }
         for (group, (written, tasks)) in parts {
             if group.is_some() {
-                // A group is one message: it was one when it came.
+                // A group is never split. It fits into one message, because it arrived in one.
                 self.send_to_executor(written, connection, ToExecutor::Launch { tasks, group: true });
                 continue;
             }

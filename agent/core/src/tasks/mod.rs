@@ -13,25 +13,26 @@ use proto_types::{ExecutorId, GpuDevice, KillPolicy, Role, TaskInfo, TaskState, 
 use std::sync::Arc;
 use unacknowledged::UpdateQueue;
 
-/// Tasks of one launch that live and die together.
+/// Identifies a task group. If one of its tasks fails, the others are killed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct GroupId(pub(crate) u64);
 
 /// Whether an executor may have seen a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Delivery {
-    /// Never: it waits for its executor.
+    /// The task waits for its executor, and was never sent.
     Queued,
-    /// It was handed to the present start of its executor, or may have been: the journal does not say.
+    /// The task was sent to the executor's current process. After a restart, the agent assumes this, because the
+    /// journal does not record deliveries.
     Sent,
-    /// It was handed to an earlier start, or may have been: it must not be started again.
+    /// The task may have been sent to an earlier process of the executor, so it must not be started again.
     Orphaned,
 }
 
-/// A task that is not over, or whose updates are not all acknowledged.
+/// A task that has not ended, or that still has unacknowledged updates.
 #[derive(Debug)]
 pub(crate) struct Task {
-    /// None once it is over.
+    /// The task's description. It is dropped when the task ends.
     pub(crate) info: Option<Arc<TaskInfo>>,
     pub(crate) executor: ExecutorId,
     pub(crate) role: Role,
@@ -39,21 +40,21 @@ pub(crate) struct Task {
     pub(crate) gpus: Vec<GpuDevice>,
     pub(crate) group: Option<GroupId>,
     pub(crate) delivery: Delivery,
-    /// Whether the journal has its launch before a later start of its executor: whoever reads it takes the task for
-    /// orphaned.
+    /// Whether the executor was restarted after the task's launch. Snapshots keep that order, so that a replay marks
+    /// the task as orphaned.
     pub(crate) outlived: bool,
     pub(crate) latest: TaskStatus,
-    /// The executor's number of its newest update that was taken; starts anew with each start of the executor.
+    /// The executor's number of the latest accepted update. It returns to 0 with each start of the executor.
     pub(crate) number: u64,
     pub(crate) unacknowledged: UpdateQueue,
     pub(crate) sequence: u64,
-    /// The record of the newest update or of the launch.
+    /// The journal record of the task's latest update, or else of its launch.
     pub(crate) written: Option<LogIndex>,
-    /// A kill that was asked for, with the least time that was ever given.
+    /// The requested kill. After several requests, it has the shortest times of them all.
     pub(crate) kill: Option<KillPolicy>,
-    /// By when a custom executor must have ended it; stays when that has come.
+    /// The deadline by which a custom executor must have stopped the task. It stays set after the timer has fired.
     pub(crate) kill_limit: Option<TimerKey>,
-    /// Whether the master takes its room back for a guarantee.
+    /// Whether the master kills the task to make room for another role's guarantee.
     pub(crate) is_reclaimed: bool,
     pub(crate) retry: Option<TimerKey>,
     pub(crate) retries: u32,
@@ -108,7 +109,7 @@ impl Task {
     }
 }
 
-/// Whether an executor may report this state; the others are for agents and masters to say.
+/// Whether an executor may report this state. Only agents and masters report the other states.
 pub(crate) fn may_report(state: TaskState) -> bool {
     match state {
         TaskState::Starting

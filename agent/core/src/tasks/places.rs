@@ -1,4 +1,5 @@
-//! Remembers the places that the master keeps for replacements, so that a new leader learns of them.
+//! Remembers the places of ended tasks, which are the resources that the master keeps for their replacements. A new
+//! leader learns them from the agent's registration.
 
 use proto_types::{FrameworkId, Resources, Role, TaskInfo, TaskKey, link::KeptPlace, time::Monotonic};
 use std::collections::VecDeque;
@@ -33,7 +34,8 @@ impl Places {
         });
     }
 
-    /// Forgets the oldest place of this framework and role that has the task's amounts. Other places are for other apps.
+    /// Forgets the oldest place of this framework and role that has the same amounts as the new task. Places with other
+    /// amounts belong to other apps.
     pub(crate) fn on_launched(&mut self, framework: &FrameworkId, role: &Role, task: &TaskInfo, now: Monotonic) {
         self.expire(now);
         let is_own = |place: &Place| place.key.framework == *framework && place.role == *role;

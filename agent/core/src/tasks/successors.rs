@@ -1,7 +1,7 @@
 //! Successors wait here until the task before them has ended, and are then launched like any other task.
 //!
-//! A waiting successor is a launch that is still on its way: it is not in the journal, and it is forgotten with the link to
-//! the master. The master drops it when the agent registers without it.
+//! A waiting successor counts as a launch that has not arrived yet. It is not in the journal, and the agent forgets it
+//! when the link to the master ends. The master drops it when the agent registers without it.
 
 use crate::{
     Agent, LogIndex,
@@ -18,14 +18,14 @@ use std::{
 
 #[derive(Debug, Default)]
 pub(crate) struct Chains {
-    /// By their first tasks.
+    /// The chains, by the key of their first task.
     all: BTreeMap<TaskKey, Chain>,
     waiting: BTreeMap<TaskKey, Successor>,
-    /// The chains that may be able to go on.
+    /// The chains whose next successor may be able to start.
     to_advance: Vec<TaskKey>,
     /// Updates that the master gets later, together with others.
     deferred: Vec<(FrameworkId, TaskStatus)>,
-    /// The last record that these rest on.
+    /// The last journal record that the deferred updates depend on.
     deferred_written: Option<LogIndex>,
 }
 
@@ -33,7 +33,7 @@ pub(crate) struct Chains {
 struct Chain {
     /// The task that was launched last.
     current: TaskId,
-    /// May contain successors that were killed.
+    /// The successors in launch order. Killed successors stay in this queue, and are skipped.
     queue: VecDeque<TaskId>,
     expiry: TimerKey,
 }
@@ -45,7 +45,7 @@ struct Successor {
     user: Option<String>,
 }
 
-/// The first task of the chain that this task is part of, or could begin.
+/// Returns the key of the first task in this task's chain. For a task that is not a successor, that is its own key.
 fn chain_of(framework: &FrameworkId, task: &TaskInfo) -> TaskKey {
     let first = task.successor_of().and_then(|first| TaskId::new(first).ok());
     TaskKey { framework: framework.clone(), task: first.unwrap_or_else(|| task.id.clone()) }
@@ -58,12 +58,12 @@ impl Chains {
         }
     }
 
-    /// Whether a successor waits behind this task, so that its end frees nothing for the master.
+    /// Whether a successor waits behind this task. If so, the task's end frees no resources for the master.
     pub(crate) fn has_successor(&self, framework: &FrameworkId, task: &TaskInfo) -> bool {
         !self.all.is_empty() && self.all.get(&chain_of(framework, task)).is_some_and(|chain| !chain.queue.is_empty())
     }
 
-    /// Keeps updates until others are sent, the chain ends, or the next tick.
+    /// Holds updates back until other updates are sent, the chain ends, or the next tick comes.
     pub(crate) fn defer(&mut self, written: Option<LogIndex>, updates: Vec<(FrameworkId, TaskStatus)>) {
         self.deferred.extend(updates);
         self.deferred_written = self.deferred_written.max(written);
@@ -89,7 +89,8 @@ impl Agent {
         self.launch(order);
     }
 
-    /// A large launch comes in parts, so the first task may have ended, and its chain may exist already.
+    /// Adds a successor to its chain. A large launch arrives in parts, so the chain may already exist, and its first
+    /// task may already have ended.
     fn enqueue_successor(&mut self, framework: &FrameworkId, successor: Successor) {
         let key = TaskKey { framework: framework.clone(), task: successor.info.id.clone() };
         if self.chains.waiting.contains_key(&key) || self.frameworks.task(&key).is_some() {
@@ -112,6 +113,7 @@ impl Agent {
 
     pub(crate) fn advance_chains(&mut self) {
         while let Some(first) = self.chains.to_advance.pop() {
+            // Any ended task is queued here, including one without a chain.
             let Some(chain) = self.chains.all.get_mut(&first) else { continue };
             let key = |task: &TaskId| TaskKey { framework: first.framework.clone(), task: task.clone() };
             if self.frameworks.task(&key(&chain.current)).is_some_and(|task| !task.is_over()) {
@@ -127,7 +129,7 @@ impl Agent {
             chain.current = info.id.clone();
             let launch = Launch { executor: None, tasks: vec![info], group: false };
             self.launch(AgentLaunch { framework: first.framework.clone(), user, role, launch });
-            // If it was refused, it is the turn of the next one.
+            // Check the chain again, because the next successor must start if this one was refused.
             self.chains.to_advance.push(first);
         }
     }
@@ -148,14 +150,14 @@ impl Agent {
         }
     }
 
-    /// Reports the end of a waiting successor. Returns false if this is none.
+    /// Reports the end of a waiting successor. Returns false if no such successor waits.
     pub(crate) fn end_successor(&mut self, key: &TaskKey, state: TaskState, reason: Reason, message: &str) -> bool {
         let Some(successor) = self.chains.waiting.remove(key) else { return false };
         self.report_not_launched(key, &ExecutorId::built_in(), &successor.role, state, reason, message);
         true
     }
 
-    /// The link to the master has ended. The next registration contains the deferred updates.
+    /// Forgets all chains when the link to the master ends. The next registration contains the deferred updates.
     pub(crate) fn forget_chains(&mut self) {
         for chain in std::mem::take(&mut self.chains).all.into_values() {
             self.timers.cancel(Some(chain.expiry));

@@ -6,11 +6,11 @@ use proto_types::{
 };
 use std::{collections::VecDeque, ops::Deref};
 
-/// Updates of one task that may wait for an acknowledgement, and what they may weigh. Only progress that an executor
-/// reports on and on makes more while its scheduler is away.
+/// The limits on the number and size of one task's unacknowledged updates. A task only reaches them if its executor
+/// keeps reporting progress while the scheduler is away.
 const UPDATES_MAX: Bounds = Bounds { count: 64, weight: BATCH_MAX / 2 };
 
-/// The same for updates that carry data, which may be the results that the scheduler is after.
+/// The higher limits that apply if any of the updates carries data, which may be results that the scheduler needs.
 const UPDATES_WITH_DATA_MAX: Bounds = Bounds { count: 10_000, weight: 8 * BATCH_MAX };
 
 struct Bounds {
@@ -18,7 +18,7 @@ struct Bounds {
     weight: usize,
 }
 
-/// Updates in the order of their numbers, with running sums.
+/// Updates in the order of their numbers, with their total size and the count of those that carry data.
 #[derive(Debug, Default)]
 pub(crate) struct UpdateQueue {
     updates: VecDeque<TaskStatus>,
@@ -49,8 +49,8 @@ impl UpdateQueue {
         }
     }
 
-    /// Up to which number updates are let go of, where too many wait: half of them at once, and never the newest, which
-    /// says how the task is.
+    /// If the queue is over its limits, returns the number up to which updates must be dropped. That shrinks the queue
+    /// to half of the limits. The newest update always stays, because it has the task's current state.
     pub(crate) fn surplus(&self) -> Option<u64> {
         let most = if self.with_data > 0 { UPDATES_WITH_DATA_MAX } else { UPDATES_MAX };
         if self.updates.len() <= most.count && self.weight <= most.weight {

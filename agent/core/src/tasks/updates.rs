@@ -21,8 +21,8 @@ use proto_types::{
 use std::collections::BTreeMap;
 
 impl Agent {
-    /// Takes an executor's updates. Each is acknowledged once it is journalled; so are those that mean nothing, that
-    /// the executor may forget them.
+    /// Handles an executor's updates, and acknowledges each once it is journalled. Ignored updates are acknowledged
+    /// too, so that the executor stops sending them.
     pub(crate) fn on_updates(
         &mut self,
         connection: ConnectionId,
@@ -49,7 +49,8 @@ impl Agent {
             over.extend(self.frameworks.task(&key).filter(|task| task.is_over()).map(|_| key));
         }
         if can_wait {
-            // Each message costs the master and the framework more than a short task costs the agent.
+            // Batch the updates of a chain. A message costs the master and the scheduler more than a short task costs
+            // the agent.
             self.chains.defer(written, news);
         } else {
             self.send_updates(written, news);
@@ -62,7 +63,7 @@ impl Agent {
         }
     }
 
-    /// Journals an executor's update, if it is one that counts.
+    /// Journals an executor's update and returns it, unless it is a duplicate or is not allowed.
     fn take_update(
         &mut self,
         key: &TaskKey,
@@ -72,7 +73,8 @@ impl Agent {
     ) -> Option<TaskStatus> {
         let twice = self.breaks(Switch::TakeUpdatesTwice);
         let task = self.frameworks.task(key)?;
-        // A new start of the built-in executor finds no trace of a container that somebody has removed.
+        // A restarted built-in executor reports DROPPED if a task's container was removed. A task that has run must
+        // fail instead.
         if executor.is_built_in() && status.state == TaskState::Dropped && !task.latest.state.may_become(status.state) {
             status.state = TaskState::Failed;
         }
@@ -86,7 +88,8 @@ impl Agent {
         if status.timestamp == Wall(0) {
             status.timestamp = self.now.wall;
         }
-        // The output is only passed on. It is in the sandbox already, so neither the journal nor the tables keep it.
+        // The task's output is sent to the master, but not kept in the journal or the tables, because the sandbox
+        // already has it.
         let is_wanted = status.state.is_terminal() && task.info.as_ref().is_some_and(|info| info.reports_output());
         let output = status.take_output().filter(|_| is_wanted);
         self.note_machine_fault(executor, &mut status);
@@ -147,7 +150,8 @@ impl Agent {
         status
     }
 
-    /// A framework that is shut down here launches no replacement.
+    /// Remembers the place of an ended task. It skips reclaimed tasks, and frameworks that are shutting down, because
+    /// they launch no replacement here.
     fn remember_place(&mut self, key: &TaskKey) {
         let framework = self.frameworks.all.get(&key.framework).filter(|known| known.state == FrameworkState::Active);
         let Some(task) = framework.and_then(|framework| framework.tasks.get(&key.task)) else { return };
@@ -156,7 +160,7 @@ impl Agent {
         }
     }
 
-    /// Brings the tables in line with an update; also when the journal is read.
+    /// Applies an update to the tables. A replay of the journal uses this too.
     pub(crate) fn apply_update(&mut self, key: &TaskKey, number: u64, status: TaskStatus, written: Option<LogIndex>) {
         let terminal = status.state.is_terminal();
         let Some(task) = self.frameworks.change_task(key) else { return };
@@ -181,7 +185,7 @@ impl Agent {
         }
     }
 
-    /// What follows from a task's being over: an executor without tasks, an update that nobody waits for.
+    /// If the task has ended, forgets it when its framework is abandoned, and checks whether its executor is idle now.
     fn after_task_end(&mut self, key: &TaskKey) {
         let Some(framework) = self.frameworks.all.get(&key.framework) else { return };
         let Some(task) = framework.tasks.get(&key.task).filter(|task| task.is_over()) else { return };
@@ -197,7 +201,7 @@ impl Agent {
         self.send_updates(None, Vec::new());
     }
 
-    /// Sends updates, after those that were kept back.
+    /// Sends the deferred updates, followed by these new ones.
     fn send_updates(&mut self, written: Option<LogIndex>, newest: Vec<(FrameworkId, TaskStatus)>) {
         let (deferred_written, mut news) = self.chains.take_deferred();
         let written = written.max(deferred_written);
@@ -218,6 +222,7 @@ impl Agent {
     }
 
     fn acknowledge(&mut self, key: &TaskKey, sequence: u64) {
+        // A repeated acknowledgement may name a task that is already forgotten.
         let Some(task) = self.frameworks.task(key) else { return };
         if task.unacknowledged.front().is_none_or(|first| first.sequence > sequence) {
             return;
@@ -231,13 +236,13 @@ impl Agent {
         self.frameworks.trim(&key.framework);
     }
 
-    /// Does without an acknowledgement of these updates, as if it had come.
+    /// Drops a task's updates up to this number, as if they were acknowledged.
     fn drop_updates(&mut self, key: &TaskKey, sequence: u64) {
         self.append(Fact::UpdateAcknowledged { key: key.clone(), sequence });
         self.apply_acknowledgement(key, sequence);
     }
 
-    /// Brings the tables in line with an acknowledgement; also when the journal is read.
+    /// Applies an acknowledgement to the tables. A replay of the journal uses this too.
     pub(crate) fn apply_acknowledgement(&mut self, key: &TaskKey, sequence: u64) {
         let Some(task) = self.frameworks.change_task(key) else { return };
         task.unacknowledged.acknowledge(sequence);
@@ -255,7 +260,8 @@ impl Agent {
         }
     }
 
-    /// Sets the time at which a task's updates are sent again: if `anew`, as if they had just been sent first.
+    /// Sets the timer that sends a task's unacknowledged updates again, with the shortest delay. A running timer is
+    /// only replaced if the caller asks for that.
     pub(crate) fn arm_retry(&mut self, key: &TaskKey, anew: bool) {
         let first = self.config.retry_min;
         let now = self.now.monotonic;
@@ -290,7 +296,8 @@ impl Agent {
         self.send_updates(written, unacknowledged);
     }
 
-    /// Says of a task that the master believes to be here that it is not. If it was, its end is acknowledged already.
+    /// Reports a task as DROPPED that the master expects here, but that never arrived. A forgotten task needs no
+    /// report, because its end was already acknowledged.
     pub(crate) fn report_missing(&mut self, key: &TaskKey) {
         if self.forgotten.contains(key) {
             return;

@@ -16,7 +16,7 @@ fn with_tasks() -> (World, ConnectionId) {
     (world, connection)
 }
 
-/// Reports a failed launch, and returns what the master hears.
+/// Reports a failed launch, and returns the messages to the master.
 fn fail(world: &mut World, connection: ConnectionId, task: &str, kind: ConditionKind, subject: &str) -> Vec<String> {
     let mut failed = status(task, Failed);
     failed.set_machine_fault(Some(&AgentCondition::new(kind, subject, "")));

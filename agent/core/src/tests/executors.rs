@@ -37,7 +37,7 @@ fn a_launch_right_behind_the_death_of_its_executor_waits_for_the_next_one() {
     world.done();
     world.launch(&[task("b", "cpus:1")]);
     assert_eq!(world.done(), Vec::<String>::new(), "what it said last may be on its way");
-    // The end of the connection does not have to come.
+    // The executor's connection may never close, so the agent stops waiting for it.
     world.wait(2);
     assert!(world.done().contains(&"machine: start built-in".to_owned()));
     world.attach("built-in", &[], vec![]);
@@ -283,7 +283,7 @@ fn a_limited_kill_needs_no_connection() {
     let (mut world, connection) = with_custom(&["a"]);
     world.give(Input::ExecutorClosed { connection });
     world.kill_within("a", Some(Duration::ZERO));
-    // It comes back and goes away again, and never does what it is told.
+    // The executor reconnects and disconnects again, without ever stopping the task.
     world.wait(3);
     let connection = world.attach("mine", &["a"], vec![]);
     world.give(Input::ExecutorClosed { connection });
@@ -347,7 +347,7 @@ fn an_executor_that_knows_no_unix_ids_is_replaced_before_it_gets_such_a_task() {
     assert!(done.contains("kill") && !done.contains("executor: launch"), "{done}");
 }
 
-/// Launches a task that names no user, for a framework with this one.
+/// Launches a task without a user of its own, for a framework that has this user.
 fn launch_as(world: &mut World, user: &str, executor: Option<ExecutorInfo>, name: &str) {
     let launch = Launch { executor, tasks: vec![task(name, "cpus:1")], group: false };
     let launch = AgentLaunch { framework: framework(), user: Some(user.to_owned()), role: Role::any(), launch };
@@ -372,7 +372,7 @@ fn an_old_executor_keeps_its_tasks_until_its_successor_takes_over_for_a_new_one(
     assert_eq!(world.done(), ["machine: start built-in", "executor: subscribed", "executor: launch a (adopt) b"]);
 }
 
-/// The agent starts it under the id, so it need not know such ids itself.
+/// The agent starts a custom executor under the Unix id, so the executor itself needs no support for such ids.
 #[test]
 fn a_custom_executor_is_not_replaced_for_a_unix_id() {
     let mut world = World::new();

@@ -2,7 +2,7 @@ use super::world::{World, custom, key, resources, status, task};
 use proto_types::{GpuDevice, TaskInfo, TaskState, container};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// An agent with these GPUs that a master has admitted.
+/// An admitted agent that has these GPUs.
 fn world(gpus: &[&str]) -> World {
     let mut world = World::new();
     let own = resources(&format!("cpus:8;mem:4096;gpus:{}", gpus.len()));
@@ -87,7 +87,7 @@ fn programs_find_their_gpus_in_their_environment() {
         variables.collect::<Vec<_>>().join(" ")
     };
     let mut process = TaskInfo::clone(&task("t", "cpus:1"));
-    // Such as that of the machine where the job was submitted.
+    // The task inherits a value, for example from the machine on which the job was submitted.
     process.command.environment = [("CUDA_VISIBLE_DEVICES".to_owned(), "7".to_owned())].into();
     let process = Arc::new(process);
     assert_eq!(shown(Arc::clone(&process), &[]), "CUDA_VISIBLE_DEVICES= NVIDIA_VISIBLE_DEVICES=void");

@@ -1,4 +1,5 @@
-//! Anything in any order: whatever happens, the books are right, nothing starts twice, and updates keep their order.
+//! Sends random inputs in random order. The resource accounting must stay right, no task may start twice, and updates
+//! must keep their order.
 
 use super::world::{World, custom, framework, status, task};
 use crate::{ConnectionId, Input};
@@ -114,7 +115,7 @@ proptest! {
     }
 }
 
-/// The random walk above is worth something only if it finds rules that are broken.
+/// Shows that the random test above notices broken rules.
 #[cfg(any(debug_assertions, feature = "sabotage"))]
 #[test]
 fn broken_rules_are_found() {

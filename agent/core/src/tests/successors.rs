@@ -20,7 +20,7 @@ fn with_chain() -> (World, ConnectionId) {
     (world, connection)
 }
 
-/// What was launched and what the master was told.
+/// Returns the launches and the messages to the master since the last call.
 fn news(world: &mut World) -> Vec<String> {
     world.done().into_iter().filter(|line| line.starts_with("master") || line.contains("launch")).collect()
 }
@@ -56,7 +56,7 @@ fn a_killed_successor_is_passed_over() {
     assert_eq!(news(&mut world), ["executor: launch c"]);
 }
 
-/// The master drops them when the agent registers, and may offer their resources to others.
+/// The master drops waiting successors when the agent registers, and may offer their resources to others.
 #[test]
 fn successors_are_forgotten_with_the_link() {
     let (mut world, connection) = with_chain();

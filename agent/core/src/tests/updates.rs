@@ -105,7 +105,7 @@ fn progress_that_nobody_acknowledges_is_let_go_of_and_the_newest_stays() {
         world.report(connection, number, status("a", Running));
     }
     world.report(connection, 101, status("a", Finished));
-    // What carries data may be results: much more of it is kept.
+    // Updates with data may carry results, so they have higher limits.
     for number in 1..=4 {
         world.report(connection, number, TaskStatus { data: vec![0; 1 << 20], ..status("b", Running) });
     }
@@ -129,7 +129,7 @@ fn a_large_registration_keeps_all_updates() {
     let names: Vec<String> = (0..80).map(|number| format!("t{number}")).collect();
     world.launch(&names.iter().map(|name| task(name, "cpus:0.01")).collect::<Vec<_>>());
     let connection = world.attach("built-in", &[], vec![]);
-    // The world around the agent compares all that there is after each input, which takes too long for so much.
+    // Bypass `World`, because its checks after each input are too slow for this much data.
     let agent = &mut world.agent;
     let now = world.now;
     let mut effects = Vec::new();

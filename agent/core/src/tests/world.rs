@@ -1,5 +1,5 @@
-//! A small world that speaks the domain: a master, executors and a journal around one agent. What the agent does comes
-//! out as lines such as `master: a#1 RUNNING`.
+//! A test harness that plays the master, the executors and the journal for one agent. It records the agent's effects as
+//! lines such as `master: a#1 RUNNING`.
 
 use crate::{
     Agent, Body, Change, Config, ConnectionId, Effect, Fact, Input, LinkId, LogIndex, Recovered,
@@ -24,7 +24,7 @@ pub(crate) struct World {
     pub(crate) epoch: u64,
     pub(crate) executor_capabilities: Capabilities,
     pub(crate) journal: Vec<Fact>,
-    /// What was done since it was last asked for.
+    /// The effects since the last call of [`Self::done`], as lines.
     done: Vec<String>,
     /// The token of the newest start of each executor.
     pub(crate) tokens: Vec<(String, String)>,
@@ -32,7 +32,7 @@ pub(crate) struct World {
     connections: u64,
     /// The token of each connection.
     attached: BTreeMap<ConnectionId, String>,
-    /// To which start of its executor each task was given to be started.
+    /// For each task, the token of the executor that was told to start it.
     given: BTreeMap<TaskId, String>,
     /// The newest update of each task that a master saw.
     seen: BTreeMap<TaskId, TaskStatus>,
@@ -91,7 +91,7 @@ impl World {
         Self::sabotaged(crate::Sabotage::default())
     }
 
-    /// The same with broken rules.
+    /// Like [`Self::new`], but the agent breaks these rules.
     pub(crate) fn sabotaged(sabotage: crate::Sabotage) -> Self {
         let mut world = Self::with(sabotage);
         world.open_link();
@@ -136,12 +136,12 @@ impl World {
         world
     }
 
-    /// The process of the agent ends and a new one starts.
+    /// Restarts the agent's process from its journal.
     pub(crate) fn restart(&mut self, rebooted: bool) {
         self.restart_with(Recovered { facts: self.journal.clone(), rebooted, incomplete: false });
     }
 
-    /// The same, with a journal of which records are missing.
+    /// Restarts the agent, and tells it that the journal may have lost records.
     pub(crate) fn restart_incomplete(&mut self) {
         self.restart_with(Recovered { facts: self.journal.clone(), rebooted: false, incomplete: true });
     }
@@ -154,7 +154,7 @@ impl World {
         self.carry_out(effects);
     }
 
-    /// The same, after the journal began a new file with all that the old one amounts to.
+    /// Replaces the journal by a snapshot, and restarts the agent.
     pub(crate) fn restart_rotated(&mut self, rebooted: bool) {
         self.journal = self.agent.snapshot();
         self.restart(rebooted);
@@ -221,7 +221,7 @@ impl World {
         self.kill_within(task, None);
     }
 
-    /// The master has the task killed, and limits what it gets.
+    /// Sends a kill from the master, with a limit on the total time that the task gets to stop.
     pub(crate) fn kill_within(&mut self, task: &str, max_grace: Option<Duration>) {
         let policy = KillPolicy::default();
         self.master(ToAgent::Kill {
@@ -237,7 +237,7 @@ impl World {
         self.master(ToAgent::Acknowledge(vec![(key(task), sequence)]));
     }
 
-    /// The newest start of the executor subscribes.
+    /// Subscribes as the latest start of the executor.
     pub(crate) fn attach(&mut self, executor: &str, has: &[&str], unacknowledged: Vec<NumberedStatus>) -> ConnectionId {
         let token = self.token(executor);
         self.attach_as(executor, &token, has, unacknowledged)
@@ -282,7 +282,7 @@ impl World {
         self.give(Input::ExecutorExited { framework: framework(), executor, token, message, is_success: code == 0 });
     }
 
-    /// An earlier run of the agent did not come to start the executor.
+    /// Reports that an earlier run of the agent never started the executor.
     pub(crate) fn never_ran(&mut self, executor: &str) {
         let token = self.token(executor);
         let executor = ExecutorId::new(executor).unwrap();
@@ -294,12 +294,12 @@ impl World {
         found.unwrap_or_else(|| panic!("executor {executor} was never started")).1.clone()
     }
 
-    /// What was done since this was last asked, without the journal and what is shown.
+    /// Returns the effects since the last call, without the journal's records.
     pub(crate) fn done(&mut self) -> Vec<String> {
         self.all_done().into_iter().filter(|line| !line.starts_with("journal")).collect()
     }
 
-    /// What was done since this was last asked, with the journal.
+    /// Returns the effects since the last call, including the journal's records.
     pub(crate) fn all_done(&mut self) -> Vec<String> {
         std::mem::take(&mut self.done)
     }
@@ -326,7 +326,7 @@ impl World {
         }
     }
 
-    /// What must hold of all that leaves.
+    /// Checks the rules that hold for every message to an executor or a master.
     fn watch(&mut self, body: &Body) {
         match body {
             Body::ToExecutor(connection, ToExecutor::Launch { tasks, .. }) => {
@@ -346,7 +346,8 @@ impl World {
         }
     }
 
-    /// Updates come in order without gaps, say the same each time, and nothing follows a terminal one.
+    /// Checks that updates come in order without gaps, that a repeated update is unchanged, and that none follows a
+    /// terminal one.
     fn see(&mut self, status: &TaskStatus) {
         let Some(newest) = self.seen.get(&status.task) else {
             self.seen.insert(status.task.clone(), status.clone());
@@ -366,7 +367,7 @@ impl World {
         }
     }
 
-    /// What a new file of the journal would begin with amounts to the same as the whole journal.
+    /// Checks that a snapshot rebuilds the same state as the whole journal.
     fn check_snapshot(&self) {
         let recover = |facts: Vec<Fact>| {
             let (agent, _) =

@@ -1,6 +1,6 @@
 //! Stops the tasks that must not outlast their agent, before their framework starts other copies.
 //!
-//! The executor knows nothing of the masters, so their outage stops nothing.
+//! This only watches the agent, so an outage of the masters stops no task.
 
 use crate::{Executor, KILL_GRACE, task::KillReason};
 use proto_types::{KillPolicy, TaskId, TaskInfo, TaskOptions, executor_messages::ToExecutor, time::Monotonic};
@@ -8,10 +8,11 @@ use std::time::Duration;
 
 #[derive(Debug, Default)]
 pub(crate) struct AgentWatch {
-    /// The agent's last sign of life. None: it is connected, and has sent no heartbeat, as agents before 0.5 never do.
+    /// When the agent last showed that it is alive. It is `None` while the agent is connected but has sent no
+    /// heartbeat. Agents before 0.5 send none.
     last_heard: Option<Monotonic>,
     has_heartbeats: bool,
-    /// No task has a shorter limit. None: no task has one.
+    /// A lower bound on `stop_without_agent` over all tasks, or `None` if no task has that option.
     shortest_limit: Option<Duration>,
 }
 
@@ -53,7 +54,7 @@ impl Executor {
         let (due, later): (Vec<(TaskId, Duration)>, Vec<_>) = limits.partition(|(_, limit)| *limit <= silence);
         self.agent_watch.shortest_limit = later.into_iter().map(|(_, limit)| limit).min();
         for (id, _) in due {
-            // A long grace period of the task's own would overlap with its next copy.
+            // Ignore the task's own grace period. With a long one, the task would still run when its next copy starts.
             self.kill_task(&id, KillReason::NoAgent, KillPolicy { grace: Some(KILL_GRACE), ..KillPolicy::UNDRAINED });
         }
     }

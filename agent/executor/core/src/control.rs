@@ -1,6 +1,7 @@
 //! Changes a running task at its framework's request: a new time limit, a suspension or a preemption.
 //!
-//! Messages may be lost, repeated or late. So each describes the whole wanted state, and the highest number wins.
+//! Messages may be lost, repeated or late. Each control therefore describes the task's whole state, and the one with
+//! the highest number wins.
 
 use crate::{
     Effect, Executor,
@@ -16,25 +17,25 @@ use std::time::Duration;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ControlAction {
-    /// Store it for the next start of this executor, and show it to the task.
+    /// Store the control for the next start of this executor, and in a file that the task can read.
     Store(TaskControl),
     Suspend,
     Resume,
     Signal(i32),
 }
 
-/// What a task was told, and how much of that is done.
+/// A task's latest control, and how much of it the executor has carried out.
 #[derive(Debug, Default)]
 pub(crate) struct Controlled {
     wanted: Option<TaskControl>,
-    /// A moment at which it ran, and for how long it had run by then.
+    /// A moment at which the task was running, and its run time up to that moment.
     ran: (Monotonic, Duration),
     is_suspended: bool,
     is_signalled: bool,
 }
 
 impl Task {
-    /// How long it may run.
+    /// The task's time limit. The limit of a control replaces that of the launch.
     pub(crate) fn time_limit(&self) -> Option<Duration> {
         let wanted = self.control.wanted.as_ref();
         wanted.map_or(self.launch.task.max_completion_time, |wanted| wanted.time_limit_seconds.map(Duration::from_secs))
@@ -59,11 +60,11 @@ impl Executor {
         self.apply_control(&id);
     }
 
-    /// Starts the clock of a task that has run for so long.
+    /// Starts counting towards the time limit of a task that has already run for `ran`.
     pub(crate) fn start_clock(&mut self, id: &TaskId, ran: Duration) {
         let Some(task) = self.tasks.get_mut(id) else { return };
         task.control.ran = (self.now.monotonic, ran);
-        // An earlier start of this executor may have left it suspended.
+        // An earlier start of this executor may have left the task suspended.
         task.control.is_suspended = task.launch.adopt && task.control.wanted.is_some();
         self.apply_control(id);
     }
@@ -76,14 +77,14 @@ impl Executor {
         task.deadline = task.time_limit().map(|limit| at + limit.saturating_sub(ran));
         let Some(TaskControl { is_suspended, preemption, .. }) = task.control.wanted else { return };
         if is_suspended && task.kill.is_none() && preemption.is_none() {
-            // Repeating this catches a process that was created during the first time.
+            // Suspend even a suspended task, to catch a process that was forked during the previous suspension.
             task.control.is_suspended = true;
             return self.effects.push(Effect::Control(id.clone(), ControlAction::Suspend));
         }
         let preemption = preemption.filter(|_| !std::mem::replace(&mut task.control.is_signalled, true));
         self.resume(id);
         let Some(preemption) = preemption else { return };
-        // From here on, an exit with 0 does not mean that the work is done.
+        // Count the task as killed from now on, because an exit with 0 after a preemption does not mean success.
         self.kill_task(id, KillReason::Asked, preemption.kill_policy());
         if preemption.signal != PreemptionSignal::TERM {
             self.effects.push(Effect::Control(id.clone(), ControlAction::Signal(preemption.signal)));

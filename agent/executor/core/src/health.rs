@@ -1,4 +1,4 @@
-//! Health: when the next probe is due, and what its answer means.
+//! Schedules health checks, and turns their results into status updates and kills.
 
 use crate::{
     Effect, Executor,
@@ -14,17 +14,17 @@ pub(crate) struct Health {
     next: Monotonic,
     asking: bool,
     failures: u32,
-    /// What was last told; none: nothing yet.
+    /// The health that was last reported, if any.
     healthy: Option<bool>,
-    /// Whether its start is over: it was healthy once, and no failure is forgiven any more.
+    /// Whether failures count. They do once the task has been healthy, or its grace period has passed.
     has_started: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 struct Change {
-    /// The new state, if it is news.
+    /// The task's health, if it differs from the last report.
     news: Option<bool>,
-    /// Whether it failed too often.
+    /// Whether the check has failed too often in a row, so that the task must be killed.
     fatal: bool,
 }
 

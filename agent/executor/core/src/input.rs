@@ -12,18 +12,18 @@ use std::{sync::Arc, time::Duration};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
     FromAgent(ToExecutor),
-    /// The connection to the agent stands: the executor says who it is.
+    /// The connection to the agent is open, so the executor must subscribe.
     Connected,
     Disconnected,
     Tick,
-    /// The agent launches a task that cannot be read.
+    /// The agent has sent a launch that the executor cannot decode.
     Unreadable {
         task: TaskId,
         message: String,
     },
     Prepared {
         task: TaskId,
-        /// What could not be fetched, for people.
+        /// The error says what could not be fetched, as text for users.
         result: Result<(), String>,
     },
     /// The task's prolog or epilog has ended.
@@ -31,12 +31,12 @@ pub enum Input {
         task: TaskId,
         result: Result<(), ScriptError>,
     },
-    /// A start takes time: how far it is.
+    /// A slow start reports its progress.
     Progress {
         task: TaskId,
         message: String,
     },
-    /// A task is being started, but not entirely as it was asked for.
+    /// A task is starting, but part of its request cannot be met.
     Warned {
         task: TaskId,
         message: String,
@@ -54,7 +54,7 @@ pub enum Input {
         task: TaskId,
         message: String,
     },
-    /// The task's sandbox or start has failed, and the machine may be at fault.
+    /// Preparing or starting the task has failed, and the machine may be at fault.
     MachineFailed {
         task: TaskId,
         kind: ConditionKind,
@@ -73,9 +73,9 @@ pub enum Input {
     /// The kernel killed processes of a task for lack of memory, and the task still runs.
     OomKilled {
         task: TaskId,
-        /// How many it has killed since the task started.
+        /// How many processes the kernel has killed since the task started.
         count: u64,
-        /// Whether the task stayed within its limit.
+        /// Whether the machine ran out of memory while the task was within its own limit.
         is_machine_full: bool,
     },
     Exited {
@@ -84,10 +84,10 @@ pub enum Input {
     },
     Probed {
         task: TaskId,
-        /// Healthy, or why not.
+        /// The error says why the task is unhealthy.
         result: Result<(), String>,
     },
-    /// What became of a task of an earlier start of this executor.
+    /// The shell has looked for a task that an earlier start of this executor had.
     Adopted {
         task: TaskId,
         adoption: Adoption,
@@ -97,40 +97,40 @@ pub enum Input {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Exit {
     Code(i32),
-    /// By itself, with a code other than 0 that is not the whole story.
+    /// The process exited with a code other than 0, and the shell knows the cause.
     Explained {
         code: i32,
         why: String,
     },
-    /// By itself, with a code other than 0, shortly after it printed a permission error.
+    /// The process exited with a code other than 0, shortly after it printed a permission error.
     AfterPermissionError(i32),
     Signal(i32),
-    /// The kernel killed it for lack of memory; why, for people.
+    /// The kernel killed the process for lack of memory. The text explains the cause to users.
     OutOfMemory(String),
-    /// It ended after the kernel had killed another process of its task for lack of memory.
+    /// The process ended after the kernel had killed another process of the task for lack of memory.
     AfterOomKill {
         /// Its exit code, unless a signal ended it.
         code: Option<i32>,
         signal: Option<i32>,
-        /// Why the other process was killed, for people.
+        /// Why the other process was killed, as text for users.
         why: String,
     },
-    /// It is over and nobody saw how; for people.
+    /// The process has ended, but its exit status is unknown. The text explains that to users.
     Unknown(String),
 }
 
-/// What became of a task of an earlier start of this executor.
+/// The state in which the shell has found a task of an earlier start of this executor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Adoption {
     Running {
         container: ContainerStatus,
-        /// For how long already.
+        /// How long the task has already run.
         ran: Duration,
     },
     Exited(Exit),
-    /// It has not run.
+    /// The task has never run.
     Unstarted,
-    /// It may have run, but there is no trace of it; for people.
+    /// The task may have run, but has left no trace. The text explains that to users.
     Lost(String),
 }
 
@@ -142,19 +142,19 @@ pub enum Effect {
     Prepare(Arc<TaskLaunch>),
     Start(Arc<TaskLaunch>),
     Adopt(Arc<TaskLaunch>),
-    /// Nobody wants the task to start any more: stop what of it only takes time. A start that is stopped has failed; one
-    /// that cannot be stopped goes on, and both are told.
+    /// Cancel the slow steps of a task's start, because the task was killed. The shell reports a cancelled start as
+    /// failed. A start that it cannot cancel continues, and is reported as usual.
     Abandon(TaskId),
-    /// End the task's processes, politely or not.
+    /// Send SIGTERM or SIGKILL to the task's processes.
     Signal {
         task: TaskId,
-        /// SIGKILL instead of SIGTERM.
+        /// Whether to send SIGKILL instead of SIGTERM.
         hard: bool,
     },
     /// Carry out a change that the task's framework has requested.
     Control(TaskId, crate::ControlAction),
     Probe(Arc<TaskLaunch>, ContainerStatus),
-    /// The task is over and its agent knows: nothing of it is needed any more.
+    /// Free all state of the task, because the agent has acknowledged its end.
     Release(TaskId),
     Exit,
 }

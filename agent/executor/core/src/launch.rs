@@ -70,11 +70,11 @@ impl Executor {
         let launch = Arc::clone(&task.launch);
         let Command { uris, directories, .. } = &launch.task.command;
         let is_contained = launch.task.container.is_some();
-        // Engines mount directories; processes find them in their sandbox when they begin.
-        // A process with private IPC starts as root, so its sandbox must be given to its user before.
+        // The engine mounts a container's directories, but those of a process must be set up in its sandbox first. A
+        // process with private IPC starts as root, so its sandbox must first be handed to its user.
         let is_plain = directories.is_empty() && launch.task.private_ipc() == Ok(None);
         let is_ready = uris.is_empty() && (is_plain || is_contained);
-        // Only what takes time is worth a word before it runs.
+        // Only slow steps get a STARTING update.
         let fetches = uris.iter().any(|uri| !uri.is_secret()).then_some("fetching files");
         let words = fetches.or(is_contained.then_some("starting the container"));
         task.phase = if is_ready { Phase::Starting } else { Phase::Preparing };
@@ -84,7 +84,8 @@ impl Executor {
         }
     }
 
-    /// The agent learns that the task cannot be; whatever of an earlier start still runs must not.
+    /// Reports a task that cannot be decoded as ERROR, and kills any processes that an earlier start of this executor
+    /// has left of it.
     pub(crate) fn on_unreadable(&mut self, id: TaskId, message: String) {
         if self.tasks.contains_key(&id) || self.ended.contains(&id) {
             return;
@@ -133,7 +134,7 @@ impl Executor {
         }
     }
 
-    /// The task runs, and has done so for a while if an earlier start of this executor had it.
+    /// Reports that a task is running. For an adopted task, `ran` says how long it has already run.
     pub(crate) fn on_running(&mut self, id: &TaskId, container: ContainerStatus, ran: Duration) {
         let Some(task) = self.tasks.get_mut(id).filter(|task| matches!(task.phase, Phase::Starting | Phase::Adopting))
         else {
@@ -147,7 +148,7 @@ impl Executor {
         self.report(id, status);
         self.start_clock(id, ran);
         let Some(stage) = killed else { return self.probe_if_due(id) };
-        // The kill came while it was being started or found.
+        // The kill arrived while the task was being started or adopted.
         self.report_killing(id);
         self.effects.extend(stage.signal().map(|hard| Effect::Signal { task: id.clone(), hard }));
     }
@@ -161,7 +162,8 @@ impl Executor {
         }
     }
 
-    /// The agent and the master decide whether the machine really is at fault.
+    /// Fails a task, and names the machine's fault in the update. The agent and the master decide whether the machine
+    /// really is at fault.
     pub(crate) fn on_machine_failed(&mut self, id: &TaskId, kind: ConditionKind, message: String) {
         let is_unstarted = |task: &&Task| matches!(task.phase, Phase::Prolog | Phase::Preparing | Phase::Starting);
         let Some(task) = self.tasks.get(id).filter(is_unstarted) else { return };
@@ -175,7 +177,7 @@ impl Executor {
         };
         let fault = AgentCondition::of_launch(kind, subject.unwrap_or_default(), &message);
         let mut status = status(task, TaskState::Failed, self.now.wall).because(Reason::ContainerLaunchFailed, message);
-        // A condition with a changed name would match no task.
+        // Leave the fault out if its user or image name was shortened or cleaned, because it would match no task.
         status.set_machine_fault(subject.is_none_or(|subject| subject == fault.subject).then_some(&fault));
         self.end(id, status);
     }

@@ -1,5 +1,5 @@
-//! The built-in executor as a synchronous function: what it hears of its agent and of its tasks' processes, and what it
-//! does about it.
+//! The built-in executor's logic as a synchronous function. It takes the agent's messages and the events of the tasks'
+//! processes, and returns effects. The caller, called the shell, does all I/O.
 //!
 //! ```text
 //! agent: launch, kill, shut down                     shell: prepared, started, exited, probed, adopted
@@ -9,8 +9,8 @@
 //! updates to the agent                               prepare, start, adopt, signal, probe, release
 //! ```
 //!
-//! **Architecture invariant:** no clock, no process, no socket. It stores nothing: what must outlive it is written by the
-//! launcher and the engine, and comes back as an adoption.
+//! **Architecture invariant:** this crate uses no clock, processes or sockets, and stores nothing. The launcher and the
+//! engine record the state that must survive a restart, and the executor gets it back as an [`Adoption`].
 
 mod agent_watch;
 mod control;
@@ -42,21 +42,22 @@ use std::{
 use task::Task;
 use tasks::Tasks;
 
-/// Ids of ended tasks that are remembered, so that a launch that comes twice starts nothing. It comes again within
-/// seconds or not at all; more would only cost memory.
+/// How many ids of ended tasks the executor remembers, so that a repeated launch starts nothing. A launch is only
+/// repeated within seconds, so more ids would waste memory.
 const ENDED_MAX: usize = 10_000;
 
-/// Bytes of an update's message, about. Messages quote commands and paths, and the agent refuses oversized updates.
+/// The approximate limit on the message of an update, in bytes. Messages quote commands and paths, and the agent
+/// refuses oversized updates.
 pub const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 
-/// From the polite to the hard kill until the agent says otherwise.
+/// The time between SIGTERM and SIGKILL, until the agent sends its own default.
 const KILL_GRACE: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
     pub framework: FrameworkId,
     pub executor: ExecutorId,
-    /// Which start of it.
+    /// Identifies this start of the executor.
     pub token: String,
     pub pid: u32,
 }
@@ -66,13 +67,13 @@ pub struct Executor {
     identity: Identity,
     agent: Option<AgentId>,
     connected: bool,
-    /// Whether the agent welcomed it on this connection.
+    /// Whether the agent has accepted the subscription on this connection.
     subscribed: bool,
-    /// Whether the agent does not know it: nobody will acknowledge its updates.
+    /// Whether the agent does not know this executor. If so, its updates will never be acknowledged.
     unknown: bool,
     agent_watch: agent_watch::AgentWatch,
     kill_grace: Duration,
-    /// The scripts that the agent has.
+    /// The scripts that the operator has configured on the agent.
     scripts: Vec<Script>,
     tasks: Tasks,
     ended: BTreeSet<TaskId>,
@@ -81,7 +82,7 @@ pub struct Executor {
     shutting_down: bool,
     now: Now,
     effects: Vec<Effect>,
-    /// Updates made by this input, sent as one message.
+    /// The updates that the current inputs have caused. They are sent together.
     fresh: Vec<proto_types::executor_messages::NumberedStatus>,
 }
 
@@ -108,7 +109,7 @@ impl Executor {
         }
     }
 
-    /// Reacts to inputs that came together; the updates that they cause leave as one message.
+    /// Handles a batch of inputs, and sends the resulting updates together.
     pub fn handle(&mut self, now: Now, inputs: impl IntoIterator<Item = Input>, effects: &mut Vec<Effect>) {
         self.now = now;
         for input in inputs {
@@ -151,25 +152,26 @@ impl Executor {
         }
     }
 
-    /// When the next [`Input::Tick`] is due; none: not before something else happens.
+    /// When the next [`Input::Tick`] is due, or `None` if no timer is running.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Monotonic> {
         self.tasks.next_deadline().into_iter().chain(self.agent_watch.next_deadline()).min()
     }
 
-    /// Whether all its tasks are over, although their last updates may not be acknowledged.
+    /// Whether all tasks have ended. Their last updates may still be unacknowledged.
     #[must_use]
     pub fn runs_nothing(&self) -> bool {
         self.tasks.values().all(Task::is_over)
     }
 
-    /// The launch of a task, until the agent has acknowledged its end.
+    /// Returns the launch of a task. The executor keeps it until the agent has acknowledged the task's end.
     #[must_use]
     pub fn launch_of(&self, id: &TaskId) -> Option<&TaskLaunch> {
         self.tasks.get(id).map(|task| &*task.launch)
     }
 
-    /// The tasks with which this one may share volumes: those of its group. Empty if it has no group or no directories.
+    /// Returns the tasks of this task's group, with which it may share volumes. The list is empty if the task has no
+    /// group or no directories.
     #[must_use]
     pub fn sharing_with(&self, task: &TaskInfo) -> Vec<Arc<TaskLaunch>> {
         if task.command.directories.is_empty() {

@@ -3,7 +3,7 @@
 use crate::{Executor, Exit, status_updates::running, task::Phase};
 use proto_types::{TaskId, status::Reason};
 
-/// Why the kernel killed a process of a task with this limit, for people. A limit of 0 is none.
+/// Explains to users why the kernel killed a process of a task with this limit. A limit of 0 means unlimited.
 #[must_use]
 pub fn oom_cause(limit_mib: u64, is_machine_full: bool) -> String {
     match (limit_mib, is_machine_full) {
@@ -13,7 +13,7 @@ pub fn oom_cause(limit_mib: u64, is_machine_full: bool) -> String {
     }
 }
 
-/// The same for a task whose limit may be above its request.
+/// Like [`oom_cause`], but for a task whose limit may be above its request.
 #[must_use]
 pub fn task_oom_cause(limit_mib: u64, may_exceed_request: bool, is_machine_full: bool) -> String {
     if may_exceed_request && (is_machine_full || limit_mib == 0) {

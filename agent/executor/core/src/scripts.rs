@@ -1,7 +1,7 @@
 //! Runs the operator's prolog before a task of a job, and the epilog after it.
 //!
-//! A task holds its resources until its epilog has ended. Neither script is interrupted by a kill, so that nothing which a
-//! job's owner does can make them fail.
+//! A task holds its resources until its epilog has ended. A kill interrupts neither script, so that a job's owner
+//! cannot make them fail.
 
 use crate::{
     Effect, Executor,
@@ -17,7 +17,7 @@ pub enum Script {
     Epilog,
 }
 
-/// Why a script did not succeed, for people.
+/// Why a script did not succeed, as text for users.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ScriptError {
     /// The machine is at fault.

@@ -23,7 +23,8 @@ impl Executor {
         self.fresh.push(numbered);
     }
 
-    /// Sends the updates that these inputs made. Without a connection they go out with the next subscription.
+    /// Sends the updates that the current inputs have caused. Without a connection, they go out with the next
+    /// subscription.
     pub(crate) fn send_new_updates(&mut self) {
         let fresh = std::mem::take(&mut self.fresh);
         if self.connected && !fresh.is_empty() {
@@ -54,6 +55,7 @@ impl Executor {
 
     pub(crate) fn on_acknowledged(&mut self, numbers: Vec<(TaskId, u64)>) {
         for (id, number) in numbers {
+            // The agent repeats acknowledgements, so the task may already be released.
             let Some(task) = self.tasks.get_mut(&id) else { continue };
             while task.updates.front().is_some_and(|update| update.number <= number) {
                 task.updates.pop_front();

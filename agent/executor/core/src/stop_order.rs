@@ -3,10 +3,11 @@
 use crate::{Executor, task::is_job};
 use proto_types::TaskId;
 
-/// Processes and containers follow the same order. After the grace period, SIGKILL goes to all that is left.
+/// The order applies to processes and to containers. After the grace period, all remaining processes get SIGKILL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StopOrder {
-    /// The main program gets the signal first, so that it can end its own workers. The rest gets it after its end.
+    /// The main process gets the signal first, so that it can stop its own workers. The others get it after the main
+    /// process has exited.
     MainFirst,
     /// All processes get the signal together, as in Slurm.
     Together,

@@ -10,7 +10,7 @@ use proto_types::{
 };
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-/// Between hard kills of a task whose end is not seen: one that came while its engine or launcher was away is lost.
+/// How often SIGKILL is repeated until the task has ended. A signal is lost if the engine or the launcher is down.
 const SIGKILL_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
@@ -19,18 +19,18 @@ pub(crate) struct Task {
     pub(crate) group: Option<u64>,
     pub(crate) phase: Phase,
     pub(crate) kill: Option<Kill>,
-    /// When it has run long enough.
+    /// When the task reaches its time limit.
     pub(crate) deadline: Option<Monotonic>,
     pub(crate) control: crate::control::Controlled,
     pub(crate) progress: String,
-    /// The message of its reports while it runs.
+    /// The message for the task's RUNNING updates.
     pub(crate) warning: String,
     /// Why the kernel last killed one of its processes for lack of memory.
     pub(crate) oom_cause: Option<String>,
     pub(crate) image: Option<Box<ResolvedImage>>,
     pub(crate) updates: VecDeque<NumberedStatus>,
     pub(crate) number: u64,
-    /// For its terminal update, if it requested that.
+    /// The measured usage for the terminal update, if the task has requested it.
     pub(crate) usage: Option<Usage>,
     /// The data of its terminal update.
     pub(crate) termination_report: Vec<u8>,
@@ -40,19 +40,19 @@ pub(crate) struct Task {
 pub(crate) enum Phase {
     /// The operator's prolog runs.
     Prolog,
-    /// Its sandbox is being filled.
+    /// The task's sandbox is being filled.
     Preparing,
-    /// Its first process is being started.
+    /// The task's first process is being started.
     Starting,
-    /// An earlier start of this executor had it; what became of it is being found out.
+    /// An earlier start of this executor had the task, and the shell is looking for it.
     Adopting,
     Running {
         container: ContainerStatus,
         health: Option<Health>,
     },
-    /// The operator's epilog runs. This update follows it.
+    /// The operator's epilog runs. The value is the terminal update, which is sent afterwards.
     Epilog(Box<TaskStatus>),
-    /// It is over; its last update may still have to be acknowledged.
+    /// The task has ended. Its last update may still be unacknowledged.
     Ended,
 }
 
@@ -64,27 +64,28 @@ pub(crate) struct Kill {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// Load balancers take the task out of use; until then it serves on. What it gets after that is said already.
+    /// The task keeps serving while load balancers take it out of use. Its grace period starts at `until`.
     Draining { until: Monotonic, grace: Duration },
-    /// It is asked to end, and has time until then.
+    /// The task gets SIGTERM, and must exit by `until`.
     Asked { until: Monotonic },
-    /// It is ended hard, and again then if it has not ended.
+    /// The task gets SIGKILL. The signal is repeated at `again` if the task still runs.
     Hard { again: Monotonic },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum KillReason {
     Asked,
-    /// Another task of its group ended otherwise than well.
+    /// Another task of the group has ended in a state other than FINISHED.
     Group,
     TooLong,
     /// The agent has been away for longer than the task allows.
     NoAgent,
-    /// Its health check failed too often; with the last answer.
+    /// The task's health check has failed too often. The value is the last error.
     Unhealthy(String),
 }
 
-/// Whether a task belongs to a batch job. The owner of an app chooses its labels, and could name the job of another user.
+/// Whether a task belongs to a batch job. A task of an app never does, because the app's owner chooses its labels, and
+/// could name another user's job.
 pub(crate) fn is_job(task: &TaskInfo) -> bool {
     task.job_id().is_some() && task.app_id().is_none()
 }
@@ -113,7 +114,7 @@ impl Task {
         matches!(self.phase, Phase::Ended)
     }
 
-    /// Whether it is over, or only waits for its epilog.
+    /// Whether the task has ended, or only waits for its epilog.
     pub(crate) fn has_exited(&self) -> bool {
         matches!(self.phase, Phase::Epilog(_) | Phase::Ended)
     }
@@ -131,7 +132,7 @@ impl Task {
         [stage, probe, deadline].into_iter().flatten().min()
     }
 
-    /// Whether others may be using it, as far as is known.
+    /// Whether the task may be serving clients, so that draining it makes sense.
     pub(crate) fn may_serve(&self) -> bool {
         match &self.phase {
             Phase::Adopting => true,
@@ -142,14 +143,14 @@ impl Task {
 }
 
 impl Stage {
-    /// When the next one begins.
+    /// When the next stage begins.
     fn until(self) -> Monotonic {
         match self {
             Self::Draining { until, .. } | Self::Asked { until } | Self::Hard { again: until } => until,
         }
     }
 
-    /// What it is at this time.
+    /// Returns the stage that the kill has reached at this time.
     pub(crate) fn at(self, now: Monotonic) -> Self {
         match self {
             Self::Draining { until, grace } if until <= now => Self::Asked { until: now + grace }.at(now),
@@ -160,7 +161,7 @@ impl Stage {
         }
     }
 
-    /// What another kill makes of it: only less time.
+    /// Applies the policy of a further kill, which can only shorten the remaining times.
     pub(crate) fn shortened(self, policy: KillPolicy, now: Monotonic) -> Self {
         let sooner = |until: Monotonic, time: Option<Duration>| time.map_or(until, |time| until.min(now + time));
         match self {
@@ -173,7 +174,7 @@ impl Stage {
         }
     }
 
-    /// Whether the signal for it is the hard one; none: there is no signal yet.
+    /// Whether this stage sends SIGKILL rather than SIGTERM, or `None` if it sends no signal.
     pub(crate) const fn signal(self) -> Option<bool> {
         match self {
             Self::Draining { .. } => None,

@@ -13,7 +13,8 @@ pub(crate) struct Tasks {
     by_id: BTreeMap<TaskId, Task>,
     /// The next deadline of every task except `borrowed`.
     deadlines: BTreeSet<(Monotonic, TaskId)>,
-    /// The task that was last handed out for a change. Its deadline returns to the index with the next change.
+    /// The task that `get_mut` returned last. Its deadline may be changing, so it is left out of `deadlines` until
+    /// another task is borrowed.
     borrowed: Option<TaskId>,
     /// The tasks of each group that has not failed.
     groups: BTreeMap<u64, BTreeSet<TaskId>>,
@@ -50,6 +51,7 @@ impl Tasks {
     /// Removes a task that is over, and so has no deadline.
     pub(crate) fn remove(&mut self, id: &TaskId) {
         let Some(group) = self.by_id.remove(id).and_then(|task| task.group) else { return };
+        // A group that has failed is already removed.
         let Some(members) = self.groups.get_mut(&group) else { return };
         members.remove(id);
         if members.is_empty() {
@@ -57,13 +59,13 @@ impl Tasks {
         }
     }
 
-    /// The tasks that were launched as a group with this one, itself among them.
+    /// The tasks of this task's group, including the task itself.
     pub(crate) fn group_of(&self, id: &TaskId) -> impl Iterator<Item = &Task> {
         let members = self.by_id.get(id).and_then(|task| self.groups.get(&task.group?));
         members.into_iter().flatten().filter_map(|member| self.by_id.get(member))
     }
 
-    /// Returns the tasks of a group that has failed, but only the first time.
+    /// Removes a failed group and returns its tasks. Further calls return no tasks.
     pub(crate) fn take_group(&mut self, group: u64) -> BTreeSet<TaskId> {
         self.groups.remove(&group).unwrap_or_default()
     }

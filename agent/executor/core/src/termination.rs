@@ -25,8 +25,8 @@ impl Executor {
         }
     }
 
-    /// Ends a task: it is drained if it may be in use, then asked to end, then ended hard. A second kill can only leave it
-    /// less time.
+    /// Kills a task. The task is drained if it may be serving, then gets SIGTERM, and finally SIGKILL. A second kill
+    /// can only shorten these times.
     pub(crate) fn kill_task(&mut self, id: &TaskId, why: KillReason, policy: KillPolicy) {
         self.resume(id);
         let now = self.now.monotonic;
@@ -51,13 +51,13 @@ impl Executor {
         self.continue_kill(id);
     }
 
-    /// Takes a kill as far as its time has come.
+    /// Advances a kill to the stage that is due, and sends the signal of that stage.
     fn continue_kill(&mut self, id: &TaskId) {
         let Some(task) = self.tasks.get_mut(id).filter(|task| !matches!(task.phase, Phase::Prolog)) else { return };
         let Some(kill) = &mut task.kill else { return };
         let before = kill.stage;
         kill.stage = before.at(self.now.monotonic);
-        // What does not run yet is asked to end when it does.
+        // A task that is still starting gets its SIGTERM once it runs.
         let runs = matches!(task.phase, Phase::Running { .. });
         if kill.stage != before
             && let Some(hard) = kill.stage.signal().filter(|hard| runs || *hard)
@@ -66,7 +66,7 @@ impl Executor {
         }
     }
 
-    /// Tells that a task is being killed, and for how long it serves on.
+    /// Sends a KILLING update. While the task is draining, the message says for how long.
     pub(crate) fn report_killing(&mut self, id: &TaskId) {
         let Some(task) = self.tasks.get(id) else { return };
         let mut status = status(task, TaskState::Killing, self.now.wall);
@@ -221,7 +221,7 @@ fn note(status: &mut TaskStatus, exit: &Exit) {
     }
 }
 
-/// How the kernel ends processes when there is no memory.
+/// The signal with which the kernel kills processes when memory runs out.
 const SIGKILL: i32 = 9;
 
 fn killed_by(signal: i32) -> String {

@@ -41,12 +41,12 @@ fn task(name: &str) -> TaskInfo {
     }
 }
 
-/// What became of a task that has run for so many seconds.
+/// The adoption of a task that has already run for this many seconds.
 fn running_for(seconds: u64) -> Adoption {
     Adoption::Running { container: ContainerStatus::default(), ran: Duration::from_secs(seconds) }
 }
 
-/// A task that load balancers have a minute to take out of use.
+/// Gives a task a drain time of one minute.
 fn served(info: TaskInfo) -> TaskInfo {
     let drain = Some(Duration::from_secs(60));
     TaskInfo { kill_policy: KillPolicy { drain, grace: None }, ..info }

@@ -1,4 +1,4 @@
-//! What a framework's messages do to a running task.
+//! Tests of time limits, suspension and preemption through a framework's control messages.
 
 use super::{World, id, running_for, task};
 use crate::{ControlAction, Effect, Exit, Input};
@@ -15,7 +15,7 @@ fn limited() -> TaskInfo {
 }
 
 impl World {
-    /// Sends a message, and returns what is done to the task's processes.
+    /// Sends a message, and returns the resulting actions on the task's processes.
     fn tell(&mut self, text: &str) -> Vec<ControlAction> {
         self.give(Input::FromAgent(ToExecutor::Message(text.into())));
         self.actions()
