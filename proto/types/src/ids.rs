@@ -1,12 +1,12 @@
-//! Names of things. Each kind is a type of its own, so that one cannot be passed for another.
+//! Ids and roles. Each kind of id has its own type, so that one cannot be passed for another.
 
 use crate::short_text::ShortText;
 use std::{borrow::Borrow, fmt, sync::Arc};
 
-/// Longest id accepted, in bytes. Ids become file names, and most file systems end at 255.
+/// The maximum length of an id, in bytes. Ids become file names, which most file systems limit to 255 bytes.
 pub const ID_BYTES_MAX: usize = 255;
 
-/// Why a text is no id.
+/// Why a text is not a valid id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidId {
     /// The text is empty.
@@ -15,7 +15,7 @@ pub enum InvalidId {
     /// The text has more than [`ID_BYTES_MAX`] bytes.
     #[error("has {0} bytes, at most {ID_BYTES_MAX} are allowed")]
     TooLong(usize),
-    /// The text contains a character that cannot stand in a file name or a terminal line.
+    /// The text contains a character that is not safe in a file name or in terminal output.
     #[error("contains {0:?}; '/', '\\' and control characters are not allowed")]
     Character(char),
     /// The text is `.` or `..`, which name directories.
@@ -23,7 +23,7 @@ pub enum InvalidId {
     Dots,
 }
 
-/// Checks the rules every id obeys (those of Mesos: `src/common/validation.cpp`).
+/// Checks the rules for all ids. They are the same as in Mesos's `src/common/validation.cpp`.
 ///
 /// # Errors
 /// The first rule that the text breaks.
@@ -53,10 +53,10 @@ macro_rules! text_id {
         pub struct $name($text);
 
         impl $name {
-            /// The id that `text` spells.
+            /// Creates an id from its text.
             ///
             /// # Errors
-            /// The rule of [`validate_id`] that it breaks.
+            /// The text breaks a rule of [`validate_id`].
             pub fn new(text: impl AsRef<str>) -> Result<Self, InvalidId> {
                 validate_id(text.as_ref())?;
                 Ok(Self(text.as_ref().into()))
@@ -98,55 +98,55 @@ macro_rules! text_id {
 }
 
 text_id! {
-    /// A cluster: the first entry of its log, drawn at random once. Whoever holds another one belongs elsewhere.
+    /// The id of a cluster. It is drawn at random once, and is the first entry of the cluster's log.
     ClusterId
 }
 text_id! {
-    /// An agent, named by the master that admitted it; it lives in the agent's work directory and survives restarts.
+    /// The id of an agent. The master that admits the agent chooses it, and the agent keeps it in its work directory.
     AgentId(ShortText)
 }
 text_id! {
-    /// A framework, named by the master at its first subscription.
+    /// The id of a framework. The master chooses it at the first subscription.
     FrameworkId(ShortText)
 }
 text_id! {
-    /// One run of a scheduler, named by itself at its start.
+    /// The id of one run of a scheduler. The scheduler chooses it when it starts.
     SchedulerId
 }
 text_id! {
-    /// A task, named by its framework and unique within it for ever.
+    /// The id of a task. The framework chooses it, and must never reuse it.
     TaskId(ShortText)
 }
 text_id! {
-    /// An executor, unique within its framework on one agent.
+    /// The id of an executor, unique within its framework on one agent.
     ExecutorId(ShortText)
 }
 text_id! {
-    /// A directory that tasks of one framework on one agent have in common.
+    /// The id of a directory that a framework's tasks share on one agent.
     DirectoryId
 }
 text_id! {
-    /// A reservation made at run time, unique on its agent.
+    /// The id of a reservation that was made at run time, unique on its agent.
     ReservationId
 }
 text_id! {
-    /// A persistent volume, unique on its agent.
+    /// The id of a persistent volume, unique on its agent.
     VolumeId
 }
 text_id! {
-    /// An offer of one epoch.
+    /// The id of an offer. It is only valid in the epoch in which the offer was made.
     OfferId(ShortText)
 }
 text_id! {
-    /// One subscription of a scheduler to one master; every call of it carries this.
+    /// The id of one subscription of a scheduler to a master. Each of the scheduler's calls carries it.
     SessionId(ShortText)
 }
 text_id! {
-    /// Chosen by a client to make a retried call answer what the first one did.
+    /// The id that a client gives a call, so that a retry gets the same answer as the first attempt.
     RequestId
 }
 text_id! {
-    /// Who caused an input or a stored record. It has a [kind](crate::principal::Kind) and a name.
+    /// The identity that caused an input or a stored record. It has a [kind](crate::principal::Kind) and a name.
     Principal(ShortText)
 }
 
@@ -164,7 +164,8 @@ impl ExecutorId {
     }
 }
 
-/// The term of a leader. A later leader has a higher one; agents refuse lower ones than they have seen.
+/// The number of a leader's term. A later leader has a higher epoch, and agents refuse epochs below the highest that
+/// they have seen.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Epoch(pub u64);
 
@@ -178,10 +179,10 @@ impl fmt::Display for Epoch {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Role(ShortText);
 
-/// The longest role, in bytes. Everything that names a role is stored and sent whole.
+/// The maximum length of a role, in bytes. It is limited because records and messages contain the whole name.
 pub const ROLE_BYTES_MAX: usize = 1024;
 
-/// Why a text is no role.
+/// Why a text is not a valid role.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidRole {
     /// The text has more than [`ROLE_BYTES_MAX`] bytes.
@@ -202,16 +203,16 @@ pub enum InvalidRole {
 }
 
 impl Role {
-    /// The role `*`, of whoever names none.
+    /// The default role, `*`.
     #[must_use]
     pub fn any() -> Self {
         Self("*".into())
     }
 
-    /// The role that `text` spells (the rules of Mesos: `src/common/roles.cpp`).
+    /// Creates a role from its text. The rules are the same as in Mesos's `src/common/roles.cpp`.
     ///
     /// # Errors
-    /// It is too long, or a part of the path is not allowed.
+    /// The text is too long, or a part of the path is not allowed.
     pub fn new(text: impl AsRef<str>) -> Result<Self, InvalidRole> {
         let text = text.as_ref();
         if text.len() > ROLE_BYTES_MAX {
@@ -220,7 +221,7 @@ impl Role {
         Self::stored(text)
     }
 
-    /// The same for a role that was stored: earlier versions accepted longer ones.
+    /// Like [`Self::new`], but without the limit on the length, because earlier versions stored longer roles.
     ///
     /// # Errors
     /// The part of the path that is not allowed.
@@ -251,7 +252,7 @@ impl Role {
         &*self.0 == "*"
     }
 
-    /// The role one level up; none for a top-level role.
+    /// The role one level up, or `None` for a top-level role.
     #[must_use]
     pub fn parent(&self) -> Option<Self> {
         self.0.rsplit_once('/').map(|(parent, _)| Self(parent.into()))

@@ -1,7 +1,7 @@
-//! The vocabulary of Proffer: what masters, agents, executors and frameworks talk about, as plain values.
+//! The plain values that Proffer's masters, agents, executors and frameworks exchange.
 //!
-//! **Architecture invariant:** nothing here knows the wire, the disk, a clock or chance. Construction validates;
-//! a value that exists is well formed.
+//! **Architecture invariant:** this crate uses no wire format, disk, clock or random numbers. Constructors validate
+//! their input, so every value is well formed.
 
 #![warn(missing_docs)]
 
@@ -60,9 +60,9 @@ pub use tasks::{
 pub use time::Now;
 pub use verdict::{Rejection, RejectionKind};
 
-// The names in 0.2.
+// These aliases keep the names of 0.2 working.
 #[doc(hidden)]
 pub use {executor_messages as executing, successors as succession};
 
-/// Free-form names and values that travel with a thing and mean nothing to the cluster.
+/// Free-form names and values that users attach to an object. The cluster stores them and passes them on.
 pub type Labels = std::collections::BTreeMap<String, String>;

@@ -3,10 +3,10 @@
 use crate::{Principal, ids::ID_BYTES_MAX};
 use std::fmt;
 
-/// What a principal is.
+/// The kind of a principal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// No credential vouches for it, whatever it calls itself.
+    /// A caller without a credential, whatever name it claims.
     Anonymous,
     /// A person, or a program with a person's token.
     User,
@@ -21,7 +21,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Its word in principals and tokens.
+    /// The kind's name in principals and tokens.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -47,27 +47,27 @@ impl Kind {
         matches!(self, Self::Service | Self::Agent | Self::Master)
     }
 
-    /// The kind and the name of a principal as messages and records have it.
+    /// Splits the text of a principal into its kind and its name. A text without a known kind is anonymous.
     #[must_use]
     pub fn split(principal: &str) -> (Self, &str) {
         let parts = principal.split_once(':').and_then(|(kind, name)| Some((Self::named(kind)?, name)));
         parts.unwrap_or((Self::Anonymous, principal))
     }
 
-    /// The kind of such a principal.
+    /// The kind in the text of a principal.
     #[must_use]
     pub fn of(principal: &str) -> Self {
         Self::split(principal).0
     }
 
-    /// The name of such a principal, if it is of this kind.
+    /// The name in the text of a principal, if the principal is of this kind.
     #[must_use]
     pub fn name_in(self, principal: &str) -> Option<&str> {
         let (kind, name) = Self::split(principal);
         (kind == self).then_some(name)
     }
 
-    /// The principal of this kind and name, for messages and records.
+    /// The text of the principal with this kind and name, as messages and records have it.
     #[must_use]
     pub fn join(self, name: &str) -> String {
         format!("{self}:{name}")
@@ -81,44 +81,44 @@ impl fmt::Display for Kind {
 }
 
 impl Principal {
-    /// Whoever has not said who they are.
+    /// The principal of a caller that has not identified itself.
     #[must_use]
     pub fn anonymous() -> Self {
         Self::new(Kind::Anonymous.name()).expect("the word is an id")
     }
 
-    /// A name that is too long is cut. With any other invalid name, the principal is anonymous.
+    /// Creates a principal. A name that is too long is cut. Any other invalid name gives the anonymous principal.
     #[must_use]
     pub fn of(kind: Kind, name: &str) -> Self {
         let text = kind.join(name);
         Self::new(&text[..text.floor_char_boundary(ID_BYTES_MAX)]).unwrap_or_else(|_| Self::anonymous())
     }
 
-    /// Its kind.
+    /// The principal's kind.
     #[must_use]
     pub fn kind(&self) -> Kind {
         Kind::of(self.as_str())
     }
 
-    /// Its name, such as `alice`.
+    /// The principal's name, such as `alice`.
     #[must_use]
     pub fn name(&self) -> &str {
         Kind::split(self.as_str()).1
     }
 
-    /// The id of the user, as tasks and demands spell it. None for other kinds.
+    /// The user's id, as tasks and demands spell it. It is `None` for other kinds of principals.
     #[must_use]
     pub fn user(&self) -> Option<&str> {
         Kind::User.name_in(self.as_str())
     }
 
-    /// Whether it is one of the cluster's own services. Only these may name the owners of their tasks.
+    /// Whether the principal is one of the cluster's own services. Only these may name the owners of their tasks.
     #[must_use]
     pub fn is_service(&self) -> bool {
         self.kind() == Kind::Service
     }
 
-    /// Whether a credential vouches for it.
+    /// Whether the principal was authenticated with a credential.
     #[must_use]
     pub fn is_verified(&self) -> bool {
         self.kind() != Kind::Anonymous

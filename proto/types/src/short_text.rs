@@ -14,13 +14,13 @@ const INLINE_MAX: usize = 15;
 /// libraries, which call `memcmp`. Comparing ids is most of the cost of a lookup in a table.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum ShortText {
-    /// Padded with zeroes. The text itself has none.
+    /// The text's bytes, padded with zeroes. A text that contains a zero byte is never stored inline.
     Inline([u8; INLINE_MAX]),
     /// A thin pointer, so that the whole value takes 16 bytes.
     Long(Arc<String>),
 }
 
-/// Two numbers that order like the bytes. They overlap by one byte.
+/// Converts the bytes into two numbers that sort in the same order. The two numbers overlap by one byte.
 #[inline]
 fn numbers(bytes: &[u8; INLINE_MAX]) -> (u64, u64) {
     let number = |chunk: Option<&[u8; 8]>| chunk.map_or(0, |chunk| u64::from_be_bytes(*chunk));
@@ -85,7 +85,7 @@ impl PartialOrd for ShortText {
 impl Hash for ShortText {
     #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
-        // The same as `str` does, without checking the encoding first.
+        // This hashes like `str`, but skips the check of the encoding.
         state.write(self.bytes());
         state.write_u8(0xff);
     }

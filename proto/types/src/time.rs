@@ -1,4 +1,4 @@
-//! Time as the cores see it: an argument.
+//! The types for time. Cores never read a clock, but get the time as an argument.
 
 use std::{fmt, ops::Add, time::Duration};
 
@@ -7,7 +7,7 @@ use std::{fmt, ops::Add, time::Duration};
 pub struct Monotonic(pub Duration);
 
 impl Monotonic {
-    /// How long after `earlier` this is; zero if it is not.
+    /// The time that has passed since `earlier`, or zero if `earlier` is later.
     #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
         self.0.saturating_sub(earlier.0)
@@ -22,7 +22,7 @@ impl Add<Duration> for Monotonic {
     }
 }
 
-/// Milliseconds since 1970 by this machine's wall clock, which may jump. Only for people and for records.
+/// Milliseconds since 1970 on this machine's wall clock. That clock may jump, so use it only for display and records.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Wall(pub u64);
 
@@ -32,11 +32,11 @@ impl fmt::Display for Wall {
     }
 }
 
-/// What time it is, on both clocks.
+/// The current time on both clocks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Now {
-    /// For deadlines.
+    /// The monotonic time, for deadlines.
     pub monotonic: Monotonic,
-    /// For records.
+    /// The wall clock time, for records.
     pub wall: Wall,
 }

@@ -1,4 +1,4 @@
-//! Numbers and names as they stand in sentences and commands for people.
+//! Formats numbers and names for the messages and commands that users see.
 
 use std::{borrow::Cow, time::Duration};
 
@@ -35,7 +35,7 @@ pub fn bytes(bytes: u64) -> String {
     }
 }
 
-/// Thousandths of processors with at most two decimals: `0.05`, `1.5`, `12`.
+/// Formats thousandths of a CPU as CPUs with at most two decimals: `0.05`, `1.5`, `12`.
 #[must_use]
 pub fn cpus(milli: u64) -> String {
     let hundredths = milli.saturating_add(5) / 10;
@@ -43,7 +43,7 @@ pub fn cpus(milli: u64) -> String {
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
-/// A user's text as one word of a shell command that people may copy.
+/// Quotes a user's text as one word of a shell command, if it needs quotes.
 #[must_use]
 pub fn shell_word(text: &str) -> Cow<'_, str> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:=@,+".contains(&byte);

@@ -3,46 +3,47 @@
 use crate::{Attributes, Resources, time::Wall};
 use std::time::Duration;
 
-/// An agent as it describes itself. Changed descriptions are taken over at its next registration, never refused.
+/// An agent's description of itself. If it changes, the master accepts the new one at the next registration.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AgentInfo {
-    /// The name under which people know the machine.
+    /// The machine's name, as users know it.
     pub hostname: String,
-    /// Where the agent's own HTTP endpoint listens, for people; nothing has to reach it to control the agent.
+    /// The address of the agent's own HTTP endpoint. The master does not need to reach it to control the agent.
     pub address: String,
-    /// All it has, used or not.
+    /// The agent's total resources, whether they are in use or not.
     pub resources: Resources,
-    /// Its attributes.
+    /// The agent's attributes.
     pub attributes: Attributes,
-    /// Its region, for constraints.
+    /// The agent's region, which constraints can select.
     pub region: Option<String>,
-    /// Its zone, for constraints.
+    /// The agent's zone, which constraints can select.
     pub zone: Option<String>,
-    /// The version of Proffer it runs.
+    /// The version of Proffer that the agent runs.
     pub version: String,
-    /// What isolates tasks there, in words, such as `cgroups v1: cpu, memory, pids`.
+    /// How the agent isolates tasks, as text such as `cgroups v1: cpu, memory, pids`.
     pub isolation: String,
 }
 
-/// An agent's administrative state, which operators set: whether it is offered, and whether its tasks may stay.
+/// The state that operators give an agent. It decides whether the agent's resources are offered, and whether its tasks
+/// may stay.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum AdminState {
-    /// It is offered.
+    /// The master offers the agent's resources.
     #[default]
     Active,
-    /// It is not offered; its tasks run on.
+    /// The master makes no offers for the agent, but its tasks keep running.
     Deactivated,
-    /// It is not offered, and its tasks are being ended.
+    /// The master makes no offers for the agent, and its tasks are being stopped.
     Draining(Drain),
-    /// It is not offered, and no task runs on it.
+    /// The master makes no offers for the agent, and it has no tasks left.
     Drained(Drain),
 }
 
 impl AdminState {
-    /// Every name.
+    /// The names of all states.
     pub const NAMES: [&'static str; 4] = ["active", "deactivated", "draining", "drained"];
 
-    /// Its name, for lists.
+    /// The state's name, as lists show it.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -53,7 +54,7 @@ impl AdminState {
         }
     }
 
-    /// How it drains or was drained.
+    /// The settings of the drain, if the agent is draining or drained.
     #[must_use]
     pub const fn drain(self) -> Option<Drain> {
         match self {
@@ -63,31 +64,32 @@ impl AdminState {
     }
 }
 
-/// How an agent is drained.
+/// The settings of an agent's drain.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Drain {
-    /// The longest that a task gets to be drained and to end; none: what each task says.
+    /// The limit on each task's drain time and grace period together. Without a limit, the task's kill policy applies.
     pub max_grace: Option<Duration>,
-    /// When the tasks that are left are killed hard; none: never.
+    /// When the remaining tasks get SIGKILL, if the drain has a deadline.
     pub deadline: Option<Wall>,
-    /// Whether the agent is gone for good once it is drained.
+    /// Whether the master marks the agent as gone once it is drained.
     pub mark_gone: bool,
-    /// Whether its maintenance began it, and ends it.
+    /// Whether planned maintenance has started the drain. The drain then ends with the maintenance.
     pub maintenance: bool,
     /// Whether running jobs may finish.
     pub let_jobs_finish: bool,
 }
 
-/// When an agent will not be there, by the operators' plans. Times of day are meant, so these are wall clock times.
+/// A period in which an agent is planned to be unavailable. Operators plan by the time of day, so it uses the wall
+/// clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Unavailability {
-    /// From when on.
+    /// The start of the period.
     pub start: Wall,
-    /// Until when; none: until an operator says so.
+    /// The end of the period. Without an end, it lasts until an operator ends it.
     pub end: Option<Wall>,
 }
 
-// The name in 0.2.
+// This alias keeps the name of 0.2 working.
 #[doc(hidden)]
 pub use AdminState as Duty;

@@ -3,8 +3,8 @@
 use crate::resources::{Ranges, Scalar};
 use std::fmt;
 
-/// The attribute with the version of the Docker engine that answered when the agent started. An agent without it may
-/// still have an engine: that may have started later, and agents of version 0.2 do not set it.
+/// The attribute with the version of the Docker engine that answered when the agent started. An agent without this
+/// attribute may still have an engine, because the engine may have started later, and agents of 0.2 never set it.
 pub const DOCKER_ENGINE: &str = "docker-engine";
 
 /// The attribute with the address of the name server that an agent gives its tasks.
@@ -21,21 +21,21 @@ pub enum AttributeValue {
     Text(String),
 }
 
-/// One attribute. Several may share a name.
+/// One attribute of an agent. Several attributes may have the same name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Attribute {
-    /// Its name.
+    /// The attribute's name.
     pub name: String,
-    /// Its value.
+    /// The attribute's value.
     pub value: AttributeValue,
 }
 
-/// All attributes of an agent, in the order it gave them.
+/// All attributes of an agent, in the order in which the agent lists them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Attributes(pub Vec<Attribute>);
 
 impl Attributes {
-    /// The values under `name`.
+    /// The values of all attributes with this name.
     pub fn named<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a AttributeValue> {
         self.0.iter().filter(move |attribute| attribute.name == name).map(|attribute| &attribute.value)
     }

@@ -16,9 +16,9 @@ const LABEL: &str = "proffer.machine_fault";
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AgentCondition {
-    /// What is wrong, which also decides the work that it affects.
+    /// The kind of fault. It also decides which tasks are affected.
     pub kind: ConditionKind,
-    /// The user, image or volume that it is about. Empty for other kinds.
+    /// The affected user, image or volume. It is empty for other kinds.
     pub subject: String,
     /// The cause, in whole sentences.
     pub message: String,
@@ -102,7 +102,7 @@ impl ConditionKind {
         }
     }
 
-    /// Its word in the API and in metrics, such as `disk_full`.
+    /// The kind's name in the API and in metrics, such as `disk_full`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         self.row().0
@@ -114,7 +114,7 @@ impl ConditionKind {
         Self::ALL.iter().copied().find(|kind| kind.name() == name)
     }
 
-    /// The end of a sentence that begins with the agent's name.
+    /// A short phrase that follows the agent's name, such as `has a full disk`.
     #[must_use]
     pub const fn title(self) -> &'static str {
         self.row().2
@@ -126,7 +126,7 @@ impl ConditionKind {
         matches!(self.row().1, Scope::Everything)
     }
 
-    /// Whether the agent takes all work despite it.
+    /// Whether this is only a warning, so that the agent still takes all work.
     #[must_use]
     pub const fn is_warning(self) -> bool {
         matches!(self.row().1, Scope::Nothing)
@@ -134,13 +134,13 @@ impl ConditionKind {
 }
 
 impl AgentCondition {
-    /// The most conditions of one agent.
+    /// The maximum number of conditions of one agent.
     pub const COUNT_MAX: usize = 32;
 
     /// Longer messages are shortened, because each offer of the agent carries them.
     const MESSAGE_BYTES_MAX: usize = 1024;
 
-    /// The longest subject.
+    /// The maximum length of a subject, in bytes.
     pub const SUBJECT_BYTES_MAX: usize = 512;
 
     /// Describes a condition.
@@ -148,7 +148,7 @@ impl AgentCondition {
     pub fn new(kind: ConditionKind, subject: &str, message: &str) -> Self {
         let line = |text: &str| text.replace(char::is_control, " ");
         let subject = line(&subject[..subject.floor_char_boundary(Self::SUBJECT_BYTES_MAX)]);
-        // `shortened` adds a remark, and its result must pass through here unchanged.
+        // Leave room for the remark that `shortened` adds, so that a shortened message is never shortened again.
         let is_short = message.len() <= Self::MESSAGE_BYTES_MAX;
         let message = if is_short { line(message) } else { shortened(line(message), Self::MESSAGE_BYTES_MAX - 64) };
         Self { kind, subject, message }
@@ -161,7 +161,8 @@ impl AgentCondition {
         Self::new(kind, subject, &format!("A launch has failed: {error}."))
     }
 
-    /// Whether a task cannot start on the agent. `image` is that of its container, and `user` is its Unix user.
+    /// Whether the condition keeps a task off the agent. `image` is the task's container image, and `user` is its Unix
+    /// user.
     #[must_use]
     pub fn affects(&self, image: Option<&str>, user: Option<&str>) -> bool {
         match self.kind.row().1 {
@@ -173,13 +174,14 @@ impl AgentCondition {
         }
     }
 
-    /// Whether both are about the same fault. Its message may change while it lasts.
+    /// Whether both conditions are about the same fault. Messages are not compared, because they may change while a
+    /// fault lasts.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         self.kind == other.kind && self.subject == other.subject
     }
 
-    /// The message, and what it means for work.
+    /// The message, followed by a sentence that says which work is affected.
     #[must_use]
     pub fn reason(&self) -> String {
         let message = &self.message;
@@ -204,7 +206,7 @@ impl AgentCondition {
             ConditionKind::VolumeOverSize => format!("proffer volume list --agent {argument}"),
             _ => format!("proffer why {argument}"),
         };
-        // Running tasks suffer from these too.
+        // These faults also harm running tasks, whereas `CannotLaunch` only affects new ones.
         let is_critical = has_tasks && self.kind.stops_all_work() && self.kind != ConditionKind::CannotLaunch;
         Problem {
             kind: if self.kind == ConditionKind::DiskFull {
@@ -235,7 +237,7 @@ pub fn stopping_all_work(conditions: &[AgentCondition]) -> Option<&AgentConditio
 }
 
 impl TaskInfo {
-    /// The image of its container.
+    /// The image of the task's container, if it has one.
     #[must_use]
     pub fn image_name(&self) -> Option<&str> {
         self.container.as_ref().map(|Container::Docker(docker)| docker.image.as_str())

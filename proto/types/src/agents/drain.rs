@@ -33,17 +33,17 @@ impl DrainPolicy {
     }
 }
 
-/// Whether an agent drains, and when it has maintenance. It replaces earlier notices about that agent.
+/// An agent's current drain and maintenance. A notice replaces earlier ones about the same agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AgentNotice {
     /// The agent.
     pub agent: AgentId,
-    /// Its description.
+    /// The agent's description.
     pub agent_info: Arc<AgentInfo>,
-    /// Its drain, also after its last task has ended. None if it does not drain, or no longer.
+    /// The agent's drain, if it is draining or drained.
     pub drain: Option<Drain>,
-    /// Its planned or current maintenance.
+    /// The agent's planned or current maintenance.
     pub unavailability: Option<Unavailability>,
 }
 

@@ -6,31 +6,32 @@ use std::{fmt, sync::Arc};
 /// The longest name, in bytes. NVIDIA's are up to 48 bytes long.
 const BYTES_MAX: usize = 128;
 
-/// A GPU, or a part of one, under the name by which NVIDIA's tools find it: a UUID such as `GPU-5f1a…` or `MIG-…`, or an index.
+/// The name of a GPU or of a MIG instance, as NVIDIA's tools know it. It is an index, or a UUID such as `GPU-5f1a…` or
+/// `MIG-…`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GpuDevice(Arc<str>);
 
-/// Why a text names no GPU.
+/// The error for a text that is not a valid GPU name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a valid GPU; use an index such as 0 or a UUID, as `nvidia-smi -L` shows them")]
 pub struct InvalidGpuDevice(String);
 
 impl GpuDevice {
-    /// The variable from which programs for CUDA learn their GPUs. Those for ROCm obey it too.
+    /// The variable that tells CUDA programs which GPUs they have. ROCm programs obey it too.
     pub const CUDA_VARIABLE: &str = "CUDA_VISIBLE_DEVICES";
-    /// The variable from which programs for ROCm learn their GPUs.
+    /// The variable that tells ROCm programs which GPUs they have.
     pub const ROCM_VARIABLE: &str = "ROCR_VISIBLE_DEVICES";
     /// The variable for NVIDIA's container runtime and programs that start containers.
     pub const RUNTIME_VARIABLE: &str = "NVIDIA_VISIBLE_DEVICES";
-    /// The variable with the numbers of a process's GPUs among all of its machine.
+    /// The variable that lists a process's GPUs by their machine-wide indexes.
     pub const INDEXES_VARIABLE: &str = "PROFFER_GPU_INDEXES";
-    /// Makes CUDA number GPUs as NVIDIA's other tools do.
+    /// The variable and value that make CUDA number GPUs as NVIDIA's other tools do.
     pub const CUDA_ORDER: (&str, &str) = ("CUDA_DEVICE_ORDER", "PCI_BUS_ID");
 
     /// The GPU with this name.
     ///
     /// # Errors
-    /// The text cannot be a name.
+    /// The text is empty, is too long, or has a character that is not allowed.
     pub fn new(text: &str) -> Result<Self, InvalidGpuDevice> {
         let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-_./:=".contains(character);
         if text.is_empty() || text.len() > BYTES_MAX || !text.chars().all(is_allowed) {
@@ -67,10 +68,10 @@ impl fmt::Debug for GpuDevice {
 }
 
 impl Resources {
-    /// How many GPUs these are.
+    /// The number of GPUs in these resources.
     ///
     /// # Errors
-    /// The amount, if it is no whole number: a GPU cannot be shared.
+    /// Returns the amount if it is not a whole number, because a GPU cannot be shared.
     pub fn gpus(&self) -> Result<usize, Scalar> {
         let amount = self.scalar(&ResourceName::Gpus);
         match usize::try_from(amount.milli() / 1000) {

@@ -1,4 +1,4 @@
-//! Finds a host in a list such as `n[1-500]` without expanding it, because every placement asks.
+//! Finds a host in a list such as `n[1-500]`. Every placement does this, so the list is never expanded.
 
 /// The host list that means every agent.
 pub const ALL_AGENTS: &str = "ALL";
@@ -16,7 +16,7 @@ pub fn lists_host(list: &str, hostname: &str) -> bool {
         || entries.any(|entry| matches(entry, hostname) || short.is_some_and(|(short, _)| matches(entry, short)))
 }
 
-/// Whether a user's name means this host: the hostname in any case, or the hostname without its domain.
+/// Whether a name that a user has given means this host. Letter case does not matter, and the name may lack the domain.
 #[must_use]
 pub fn matches_host(name: &str, hostname: &str) -> bool {
     let short = hostname.split_once('.').map(|(short, _)| short);

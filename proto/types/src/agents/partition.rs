@@ -1,4 +1,4 @@
-//! Which agents a partition has. The batch framework and the master must agree on that.
+//! Decides which agents belong to a partition. The batch framework and the master must agree on that.
 
 use crate::{
     AgentInfo,
@@ -11,7 +11,8 @@ use std::borrow::Cow;
 /// The attribute by which an agent names its partitions, with commas between them.
 pub const PARTITION_ATTRIBUTE: &str = "partition";
 
-/// Whether a partition has the agent. Without hosts and constraints, it has the agents whose attribute names it.
+/// Whether an agent belongs to a partition. If the partition lists no hosts and no constraints, the agent's attribute
+/// `partition` must name it.
 #[must_use]
 pub fn has_agent(
     name: &str,
@@ -25,7 +26,7 @@ pub fn has_agent(
     hosts.is_none_or(|list| lists_host(list, &agent.hostname)) && constraints.all(|one| meets_any(agent, one.as_ref()))
 }
 
-/// The values of an agent's attribute, which it may have several times.
+/// The values of the agent's attribute `partition`, which may occur several times.
 pub fn lists(agent: &AgentInfo) -> impl Iterator<Item = Cow<'_, str>> {
     agent.attributes.named(PARTITION_ATTRIBUTE).map(|value| match value {
         AttributeValue::Text(text) => Cow::Borrowed(text.as_str()),
@@ -33,7 +34,7 @@ pub fn lists(agent: &AgentInfo) -> impl Iterator<Item = Cow<'_, str>> {
     })
 }
 
-/// The names in one of these values.
+/// The partition names in one value of that attribute.
 pub fn items(list: &str) -> impl Iterator<Item = &str> {
     list.split([',', '{', '}']).map(str::trim).filter(|name| !name.is_empty())
 }
@@ -51,9 +52,9 @@ pub fn meets_any(agent: &AgentInfo, alternatives: &[Constraint]) -> bool {
 /// Reads a constraint of jobs and partitions, such as `rack=r1|ssd`.
 ///
 /// # Errors
-/// The text that is not valid.
+/// Returns the part of the text that is not valid.
 pub fn alternatives(text: &str) -> Result<Vec<Constraint>, &str> {
-    // In `name=a|b`, the bar has always been part of the value.
+    // `name=a|b` is one constraint with the value `a|b`, as in earlier releases.
     let is_one_value = text.split_once('=').is_some_and(|(name, value)| !name.contains('|') && !value.contains('='));
     let several = text.split('|').map(alternative).collect::<Result<_, _>>().ok().filter(|_| !is_one_value);
     several.map_or_else(|| alternative(text).map(|one| vec![one]), Ok)

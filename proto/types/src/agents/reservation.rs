@@ -6,35 +6,35 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// A reservation as whoever makes it describes it. Unlike Mesos's it has a name: made twice it is there once, and made
-/// anew it is changed.
+/// The description of a reservation. Unlike in Mesos, a reservation has an id. Repeating a request therefore changes
+/// nothing, and a request with the same id replaces the reservation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReservationInfo {
-    /// Its id.
+    /// The reservation's id, unique on its agent.
     pub id: ReservationId,
-    /// For whom: the role and those below it.
+    /// The role that may use the resources. The roles below it may use them too.
     pub role: Role,
-    /// What is set aside, besides the volumes.
+    /// The reserved resources, not counting the volumes.
     pub resources: Resources,
     /// Directories that outlive their tasks, with their sizes in MiB of disk.
     pub volumes: BTreeMap<VolumeId, Scalar>,
 }
 
 impl ReservationInfo {
-    /// What it takes of what the agent has for everybody.
+    /// The unreserved resources that the reservation takes from its agent, including the disk for its volumes.
     #[must_use]
     pub fn needs(&self) -> Resources {
         self.makes().as_registered()
     }
 
-    /// What it makes of that.
+    /// The reserved resources and volumes that the reservation provides.
     #[must_use]
     pub fn makes(&self) -> Resources {
         self.volumes().chain(self.plain()).collect()
     }
 
-    /// What `all` becomes when these are set aside in it, in their order. Of what there is too little, as much as there
-    /// is: the agent may have shrunk since.
+    /// Returns an agent's resources `all` after these reservations are made, in their order. If too little is left, a
+    /// reservation gets the rest, because the agent may have shrunk since it was made.
     pub fn apply<'a>(all: &Resources, reservations: impl IntoIterator<Item = &'a Self>) -> Resources {
         let mut plain = all.clone();
         let mut made = Vec::new();
@@ -45,7 +45,7 @@ impl ReservationInfo {
             made.extend(plain.take(&wanted).map(|taken| Resource { kind: resource.kind, value: taken.value }));
         }
         made.extend(plain.iter().cloned());
-        // In order each is added at the end.
+        // Sorting first is faster, because each resource is then added at the end of the list.
         made.sort_unstable();
         made.into_iter().collect()
     }

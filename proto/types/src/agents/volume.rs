@@ -11,30 +11,31 @@ const TEXT_BYTES_MAX: usize = 1024;
 /// A persistent volume. Agents before 0.4 stored only its id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VolumeInfo {
-    /// Its id, unique on its agent.
+    /// The volume's id, unique on its agent.
     pub id: VolumeId,
-    /// Its present or last reservation.
+    /// The volume's current or last reservation.
     pub reservation: Option<ReservationId>,
     /// The role of that reservation.
     pub role: Option<Role>,
-    /// Its size in MiB.
+    /// The volume's size in MiB.
     pub size: Option<Scalar>,
-    /// The app of the last task that had it. Only agents know this.
+    /// The app of the last task that used the volume. Only agents know this.
     pub app: Option<String>,
-    /// Where that task had it, or its name in a pod.
+    /// The path at which that task mounted the volume, or the volume's name in a pod.
     pub path: Option<String>,
-    /// The scheduler's note in that task.
+    /// The note that the scheduler attached to that task.
     pub note: Option<String>,
-    /// The owner of its last reservation, once the registry lacks that.
+    /// The owner of the volume's last reservation. It is used once the registry no longer has that reservation.
     pub owner: Option<Principal>,
-    /// The framework that kept that reservation, once the registry lacks that.
+    /// The framework of the volume's last reservation. It is used once the registry no longer has that reservation.
     pub framework: Option<crate::FrameworkId>,
-    /// What the last task had of that reservation besides volumes, as plain resources. Only agents know this.
+    /// The other resources that the last task used from the same reservation, as unreserved resources. Only agents know
+    /// this.
     pub resources: Resources,
 }
 
 impl VolumeInfo {
-    /// The longest note.
+    /// The maximum length of a note, in bytes.
     pub const NOTE_BYTES_MAX: usize = TEXT_BYTES_MAX;
 
     /// A volume of which only the id is known.
@@ -94,14 +95,15 @@ impl VolumeInfo {
         })
     }
 
-    /// Its size in whole MiB.
+    /// The volume's size in MiB, rounded up.
     #[must_use]
     pub fn size_mib(&self) -> Option<u64> {
         self.size.map(|size| size.milli().div_ceil(1000))
     }
 }
 
-/// A pod knows its volumes by names, so an app's path is never guessed.
+/// The path to store with a volume. Apps and pods must state it, because a pod knows its volumes by name rather than by
+/// mount path. For other tasks, the mount path is the default.
 fn path_of<'a>(task: &'a TaskInfo, id: &VolumeId) -> Option<&'a String> {
     let mut directories = task.command.directories.iter().filter(|_| task.options.app_id.is_none());
     let mounted = directories.find(|one| matches!(&one.source, DirectorySource::Volume(own) if own == id));

@@ -12,7 +12,7 @@ pub enum ProblemKind {
     DiskFull,
     /// An agent's machine lacks something that tasks need, such as a cgroup controller.
     AgentSetup,
-    /// An agent has another condition than a full disk.
+    /// An agent has a condition other than a full disk.
     AgentCondition,
     /// A drain takes longer than it should.
     DrainOverdue,
@@ -52,7 +52,7 @@ pub enum ProblemKind {
     ContainerWaiting,
     /// A service or a role with a guarantee waits for room that other frameworks hold.
     RoomHeld,
-    /// Later work keeps passing waiting work, or room has long been idle for it.
+    /// Newer work keeps overtaking waiting work, or room that is kept for waiting work has long been idle.
     LongWait,
     /// Nothing answers on a machine that had several parts of the cluster.
     MachineDown,
@@ -64,7 +64,8 @@ pub enum ProblemKind {
     ReleaseFailed,
     /// An app's load needs more than its maximum of instances.
     AutoscaleLimit,
-    /// A load balancer or DNS server cannot reach an app's instances, or Marathon. It has the name of [`Self::Traffic`].
+    /// A load balancer or DNS server cannot reach an app's instances, or Marathon. The API shows this kind under the
+    /// same name as [`Self::Traffic`].
     TrafficSymptom,
     /// A persistent volume needs an operator's decision.
     Volume,
@@ -82,13 +83,13 @@ pub enum Severity {
 /// Something that needs attention now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// What sort of problem it is.
+    /// The kind of problem.
     pub kind: ProblemKind,
-    /// How urgent it is.
+    /// How urgent the problem is.
     pub severity: Severity,
-    /// When it began.
+    /// When the problem began.
     pub since: Wall,
-    /// The affected objects, the main one first. If it names an unreachable agent, that counts as its cause.
+    /// The affected objects, the main one first. An unreachable agent among them counts as the problem's cause.
     pub subjects: Vec<Subject>,
     /// One short line without a full stop, such as `/shop/web keeps failing`. It contains the main object's name.
     pub title: String,
@@ -133,7 +134,7 @@ impl ProblemKind {
         Self::Volume,
     ];
 
-    /// Its word in the API and in metrics.
+    /// The kind's name in the API and in metrics.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -172,7 +173,7 @@ impl ProblemKind {
 }
 
 impl Severity {
-    /// Its word in the API and in metrics.
+    /// The severity's name in the API and in metrics.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {

@@ -1,4 +1,4 @@
-//! What a master stores, as facts in the past tense. `proto/storage/v1/registry.proto` is the stored form.
+//! The state that a master stores, as facts in the past tense. `proto/storage/v1/registry.proto` is the stored form.
 
 use crate::{
     AgentId, AgentInfo, Epoch, FrameworkId, FrameworkInfo, Principal, ReservationId, ReservationInfo, Role,
@@ -13,139 +13,142 @@ use crate::{
 };
 use std::{sync::Arc, time::Duration};
 
-/// A change and who caused it.
+/// A change of the registry, and the principal that caused it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RegistryChange {
-    /// Who.
+    /// The principal that caused the change.
     pub principal: Principal,
-    /// What.
+    /// The change itself.
     pub fact: Fact,
 }
 
-/// A fact.
+/// One entry of the registry's log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fact {
-    /// The registry was begun in the place of one that was lost. What that one knew is learnt from those who come back.
+    /// This registry replaced one that was lost. The master learns the lost state from the agents and frameworks that
+    /// reconnect.
     ClusterAdopted {
-        /// Ids of this epoch and those before were given by the one that was lost.
+        /// The lost registry issued the ids of this epoch and of all earlier ones.
         above: Epoch,
     },
     /// An agent was admitted, or came back with another description.
     AgentAdmitted {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
-        /// Its description.
+        /// The agent's description.
         info: Arc<AgentInfo>,
     },
     /// An agent did not answer for too long.
     AgentMarkedUnreachable {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
-        /// Since when.
+        /// When the agent became unreachable.
         since: Wall,
     },
     /// An agent came back.
     AgentMarkedReachable {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
     },
-    /// An operator said that an agent is gone.
+    /// An operator marked an agent as gone.
     AgentMarkedGone {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
-        /// Since when.
+        /// When the agent was marked as gone.
         since: Wall,
     },
-    /// An agent that is gone is forgotten; its id stays dead.
+    /// The record of a gone agent was removed. Its id stays invalid.
     AgentForgotten {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
     },
-    /// An agent is not offered any more; its tasks run on.
+    /// The master stopped offering an agent's resources. The agent's tasks keep running.
     AgentDeactivated {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
     },
-    /// An agent is offered again, and its tasks may stay.
+    /// The master offers an agent's resources again, and the agent's tasks may stay.
     AgentReactivated {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
     },
-    /// An agent is not offered any more, and its tasks have to end.
+    /// The master stopped offering an agent's resources, and the agent's tasks have to end.
     AgentDrainBegun {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
-        /// How.
+        /// The settings of the drain.
         drain: Drain,
     },
-    /// No task runs any more on an agent that was to be drained.
+    /// The last task on a draining agent ended.
     AgentDrained {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
     },
-    /// Maintenance of an agent was planned, in the stead of what was planned before.
+    /// Maintenance of an agent was planned. It replaces any earlier plan.
     AgentMaintenanceScheduled {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
-        /// When it will not be there.
+        /// The period of the maintenance.
         unavailability: Unavailability,
     },
-    /// The maintenance of an agent is over or cancelled. A drain that it began ends with it.
+    /// The maintenance of an agent ended or was cancelled. A drain that the maintenance started ends too.
     AgentMaintenanceEnded {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
     },
-    /// Resources of an agent were set aside for a role, in the stead of those of the same id. Data of volumes that this
-    /// leaves out has to go.
+    /// Resources of an agent were reserved for a role. This replaces a reservation with the same id, and the volumes
+    /// that the new one omits must be wiped.
     AgentReserved {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
-        /// What.
+        /// The new reservation.
         reservation: Arc<ReservationInfo>,
-        /// Whether a scheduler has made it, instead of an operator. None: unknown.
+        /// Whether a scheduler rather than an operator made the reservation. `None` means that this is unknown.
         by_scheduler: Option<bool>,
-        /// The framework that has made it. None: an operator has, or it is unknown.
+        /// The framework that made the reservation. It is `None` if an operator made it, or if the framework is
+        /// unknown.
         framework: Option<FrameworkId>,
     },
-    /// Resources of an agent are for everybody again. The data of their volumes has to go.
+    /// A reservation was removed, so every role may use its resources again. Its volumes must be wiped.
     AgentUnreserved {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
-        /// Which.
+        /// The id of the removed reservation.
         reservation: ReservationId,
     },
-    /// The data of these volumes has to go: what is left to be done of the facts before.
+    /// These volumes must be wiped. Snapshots also use this fact for the wipes that are still pending.
     AgentVolumesDiscarded {
         /// The agent's id.
         agent: AgentId,
-        /// Which.
+        /// The ids of the volumes.
         volumes: Vec<VolumeId>,
     },
     /// An agent has removed the data of volumes.
     AgentVolumesWiped {
-        /// Its id.
+        /// The agent's id.
         agent: AgentId,
-        /// Which.
+        /// The ids of the wiped volumes.
         volumes: Vec<VolumeId>,
     },
     /// A framework was registered, changed, or taken over by a higher incarnation.
     FrameworkRegistered {
-        /// Its description, with its id.
+        /// The framework's description, including its id.
         info: Arc<FrameworkInfo>,
-        /// Which scheduler.
+        /// The incarnation of the framework's current scheduler.
         incarnation: u64,
-        /// When it was first registered.
+        /// When the framework was first registered.
         registered: Wall,
-        /// What happens to its tasks when their agent drains.
+        /// What happens to the framework's tasks when their agent drains.
         drain_policy: DrainPolicy,
-        /// Its demands with a period. A new leader needs them before the scheduler returns.
+        /// The framework's demands that reserve agents for a period. A new leader needs them before the scheduler
+        /// returns.
         periods: Vec<Demand>,
     },
-    /// A framework has a lasting name, or another active scheduler.
+    /// A framework got a lasting name, or its active scheduler changed.
     FrameworkNamed {
-        /// Its id.
+        /// The framework's id.
         framework: FrameworkId,
-        /// The only scheduler that may return without reading the state again.
+        /// The active scheduler. Only this one may reconnect without reading the stored state again.
         scheduler: Option<SchedulerId>,
     },
     /// The stored state of a named framework has changed. A large write has several of these in one batch.
@@ -157,48 +160,49 @@ pub enum Fact {
         /// The new values.
         changes: Changes,
     },
-    /// A framework belongs to the change's principal alone, so no earlier owner may take it back.
+    /// A framework was handed over to the principal of this change. No earlier owner may take it back.
     FrameworkHandedOver {
-        /// Its id.
+        /// The framework's id.
         framework: FrameworkId,
     },
     /// A framework's scheduler is away.
     FrameworkDisconnected {
-        /// Whose.
+        /// The framework's id.
         framework: FrameworkId,
-        /// What is left of its failover timeout; it counts only while a leader leads.
+        /// The rest of the failover timeout. It only runs down while the cluster has a leader.
         remaining: Duration,
     },
     /// A framework's scheduler is back.
     FrameworkConnected {
-        /// Whose.
+        /// The framework's id.
         framework: FrameworkId,
     },
-    /// A framework is removed; its id is dead.
+    /// A framework was removed. Its id cannot be used again.
     FrameworkRemoved {
-        /// Which.
+        /// The framework's id.
         framework: FrameworkId,
     },
     /// A role got a weight, a limit or a guarantee.
     RoleUpdated {
-        /// Which.
+        /// The changed role.
         role: Role,
-        /// In thousandths.
+        /// The role's weight, in thousandths.
         weight_milli: u64,
-        /// Empty: no limit.
+        /// The role's limit. An empty one means unlimited.
         limit: Limits,
-        /// Empty: none.
+        /// The role's guarantee, which may be empty.
         guarantee: Quantities,
-        /// The time between the warning and the kill if a guarantee needs the room of its tasks. None: they stay.
+        /// The time between the warning and the kill when another role's guarantee needs the room of this role's tasks.
+        /// If it is `None`, these tasks are never reclaimed.
         reclaimable: Option<Duration>,
     },
     /// A server other than an agent is new, has changed, or was removed.
     ServerChanged(Box<ServerChange>),
     /// A record about users, tokens, machines or certificate authorities was stored or removed.
     AccessChanged {
-        /// Which.
+        /// The record's key.
         key: String,
-        /// The record, encrypted; none: it was removed.
+        /// The encrypted record, or `None` if it was removed.
         sealed: Option<Arc<[u8]>>,
     },
 }

@@ -13,7 +13,7 @@ pub struct Release {
 }
 
 impl Release {
-    /// The release of a version such as `0.2.1`. None if the text is not a version.
+    /// The release of a version such as `0.2.1`, or `None` if the text is not a version.
     #[must_use]
     pub fn of(version: &str) -> Option<Self> {
         let mut numbers = version.split('.').map(str::parse);
@@ -56,8 +56,8 @@ pub struct Newer {
 }
 
 impl Newer {
-    /// The explanation for unreadable state that the version `writer` stored. None unless its release is newer than this
-    /// program's. The version alone never prevents reading: the format in the state's header decides.
+    /// Returns the error for unreadable state that version `writer` has stored, if that release is newer than this
+    /// program's. The version alone never prevents reading, because the format in the state's header decides.
     #[must_use]
     pub fn of(writer: &str) -> Option<Self> {
         (Release::of(writer)? > Release::of(VERSION)?).then(|| Self { writer: writer.to_owned() })

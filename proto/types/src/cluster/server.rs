@@ -11,32 +11,33 @@ pub const LOGIN_NODE_ROLE: &str = "login-node";
 /// Identifies a server.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ServerKey {
-    /// Its subcommand, such as `marathon`.
+    /// The server's subcommand, such as `marathon`.
     pub role: String,
-    /// `host:port`.
+    /// The server's address, as `host:port`.
     pub address: String,
-    /// The principal that announces it.
+    /// The principal that announces the server.
     pub principal: String,
-    /// The IP address from which it announces itself. Servers on different machines may have the same loopback address.
+    /// The IP address from which the server announces itself. It tells apart servers on different machines that have
+    /// the same loopback address.
     pub machine: String,
 }
 
-/// What the registry stores about a server, so that the next leader misses it too.
+/// The stored state of a server. It lets the next leader notice when the server is missing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServerState {
-    /// The id that it keeps across restarts. Empty: it has none.
+    /// The id that the server keeps across restarts, or empty if it has none.
     pub id: String,
-    /// The address of its pages.
+    /// The URL of the server's web pages.
     pub url: String,
-    /// Its version.
+    /// The version of Proffer that the server runs.
     pub version: String,
-    /// The framework that it runs, or ran last.
+    /// The framework that the server runs, or ran last.
     pub framework: Option<FrameworkId>,
     /// Whether another instance leads.
     pub is_standby: bool,
-    /// Since when it is silent. None: it reports.
+    /// When the server stopped reporting, or `None` while it reports.
     pub silent_since: Option<Wall>,
 }
 
-/// A server's new state. None: the server was removed.
+/// A server's new state, or `None` if the server was removed.
 pub type ServerChange = (ServerKey, Option<ServerState>);

@@ -28,13 +28,13 @@ pub enum SubjectKind {
 /// One object of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Subject {
-    /// What sort of object it is.
+    /// The kind of object.
     pub kind: SubjectKind,
-    /// Its id.
+    /// The object's id.
     pub id: String,
     /// The framework of a task, executor, app, deployment or job, if that is known.
     pub framework: Option<FrameworkId>,
-    /// Its name for people. Empty: the id.
+    /// The name to show to users. If it is empty, the id is shown.
     pub name: String,
 }
 
@@ -51,7 +51,7 @@ impl SubjectKind {
         Self::Job,
     ];
 
-    /// Its word in the API.
+    /// The kind's name in the API.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -101,13 +101,13 @@ impl Subject {
         Some(app.or_else(job)?.of(framework))
     }
 
-    /// The same object in this framework.
+    /// Sets the object's framework.
     #[must_use]
     pub fn of(self, framework: &FrameworkId) -> Self {
         Self { framework: Some(framework.clone()), ..self }
     }
 
-    /// The same object with this name for people.
+    /// Sets the name to show to users.
     #[must_use]
     pub fn named(self, name: &str) -> Self {
         Self { name: name.to_owned(), ..self }

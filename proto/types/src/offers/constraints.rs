@@ -1,7 +1,7 @@
 //! Offer constraints, with which a framework tells the master which offers it wants.
 //!
-//! The shape is Mesos's offer constraints (groups are alternatives, the constraints of a group hold together), with the
-//! amounts that Mesos left out.
+//! As in Mesos, an agent must meet all constraints of at least one group. Unlike in Mesos, a framework can also set
+//! minimum amounts.
 
 use crate::{
     agent::AgentInfo,
@@ -10,7 +10,7 @@ use crate::{
 };
 use std::fmt;
 
-/// What a constraint looks at.
+/// The property of an agent that a constraint tests.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Selector {
     /// The attribute of this name.
@@ -23,39 +23,39 @@ pub enum Selector {
     Zone,
 }
 
-/// What must hold of the selected text. Attributes that are not text satisfy every predicate but `NotExists`.
+/// The test for the selected property. An attribute that is not text satisfies every predicate except `NotExists`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Predicate {
-    /// There is one.
+    /// The agent has the property.
     Exists,
-    /// There is none.
+    /// The agent lacks the property.
     NotExists,
-    /// There is one and it equals the text.
+    /// The agent has the property, and it equals this text.
     Equals(String),
-    /// There is none or it differs from the text.
+    /// The agent lacks the property, or it differs from this text.
     NotEquals(String),
 }
 
 /// One condition on an agent.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Constraint {
-    /// What it looks at.
+    /// The property to test.
     pub selector: Selector,
-    /// What must hold.
+    /// The test that the property must pass.
     pub predicate: Predicate,
 }
 
-/// What offers a framework wants for one role.
+/// The offers that a framework wants for one role.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OfferConstraints {
-    /// Alternatives; each is a list of conditions that hold together. None: every agent will do.
+    /// An agent must meet all constraints of one of these groups. If there are no groups, every agent qualifies.
     pub groups: Vec<Vec<Constraint>>,
-    /// Amounts that one agent must have free at once. Empty: the master's minimum.
+    /// The amounts that must be free on one agent at the same time. If this is empty, the master's minimum applies.
     pub minimum: Quantities,
 }
 
 impl Constraint {
-    /// Whether the agent satisfies this.
+    /// Whether the agent meets this constraint.
     #[must_use]
     pub fn admits(&self, agent: &AgentInfo) -> bool {
         let text = match &self.selector {
@@ -88,13 +88,13 @@ impl Predicate {
 }
 
 impl OfferConstraints {
-    /// Whether an agent of this description will do, whatever is free on it.
+    /// Whether the agent meets the constraints. Its free resources are not considered.
     #[must_use]
     pub fn admits_agent(&self, agent: &AgentInfo) -> bool {
         self.groups.is_empty() || self.groups.iter().any(|group| group.iter().all(|c| c.admits(agent)))
     }
 
-    /// Whether these amounts are enough.
+    /// Whether these free resources reach the minimum.
     #[must_use]
     pub fn admits_amounts(&self, free: &Resources) -> bool {
         self.minimum.iter().all(|(name, amount)| free.scalar(name) >= *amount)

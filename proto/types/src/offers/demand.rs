@@ -9,38 +9,40 @@ use std::{
     time::Duration,
 };
 
-/// The most demands of one framework.
+/// The maximum number of demands of one framework.
 pub const DEMANDS_MAX: usize = 256;
 /// The longest id of a demand, in bytes.
 pub const DEMAND_ID_BYTES_MAX: usize = 256;
-/// The most tasks of a demand that must start all at once.
+/// The maximum number of tasks in a demand for a gang.
 pub const GANG_TASKS_MAX: u32 = 100_000;
 
 /// Equal tasks that a scheduler would launch now if it had room for them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Demand {
-    /// Unique within the framework. Explanations show it, so use a name such as `/shop/db` or `job 17`.
+    /// The demand's id, unique within the framework. Explanations show it, so use a name such as `/shop/db` or
+    /// `job 17`.
     pub id: String,
-    /// None: the framework's first role.
+    /// The role of the tasks. The default is the framework's first role.
     pub role: Option<Role>,
-    /// What each task needs. The master keeps no ports.
+    /// The resources that each task needs. The master does not keep ports for a demand.
     pub resources: Quantities,
-    /// For a gang of uneven tasks: what a task needs on these agents. `resources` is then the mean.
+    /// The resources of a task on each agent, for a gang whose tasks differ in size. `resources` is then the mean.
     pub resources_by_agent: BTreeMap<AgentId, Quantities>,
     /// How many tasks wait. The master ignores a demand with 0.
     pub count: u32,
-    /// An agent must meet all conditions of one of these groups. Empty: the role's offer constraints apply.
+    /// An agent must meet all constraints of one of these groups. If there are no groups, the role's offer constraints
+    /// apply.
     pub constraints: Vec<Vec<Constraint>>,
-    /// Only these agents will do. Empty: all.
+    /// The only agents on which the tasks may run. An empty set allows all agents.
     pub agents: BTreeSet<AgentId>,
-    /// These agents will not do.
+    /// The agents on which the tasks must not run.
     pub excluded_agents: BTreeSet<AgentId>,
-    /// The most of these tasks on one agent. None: unlimited.
+    /// The maximum number of these tasks on one agent. The default is unlimited.
     pub per_agent: Option<u32>,
     /// Whether the tasks are a gang. The master then offers their room together.
     pub all_at_once: bool,
-    /// Whether each task needs all CPUs, memory and GPUs that the apps on every agent leave of its agent.
+    /// Whether each task needs all CPUs, memory and GPUs of its agent, except [`OfferDetails::used_on_every_agent`].
     pub whole_agents: bool,
     /// The framework's own tasks whose room goes to this demand when they end. Set the demand before you kill them.
     pub replaces: Vec<TaskId>,
@@ -49,13 +51,15 @@ pub struct Demand {
     /// Reserves all matching agents for the framework during this time, whatever `resources` says. This needs the
     /// permission `operate`.
     pub period: Option<Unavailability>,
-    /// Limits a period to the agents in this [host list](lists_host). None: all.
+    /// Limits a period to the agents in this [host list](lists_host). The default is all agents.
     pub hosts: Option<String>,
-    /// Whether the master offers the kept room before it is enough. This is for schedulers with their own backfill.
+    /// Whether the master offers the kept room before it is enough for the demand. This is for schedulers with their
+    /// own backfill.
     pub offer_parts: bool,
     /// Whether the scheduler waits before it launches the tasks. The master then only keeps the places of ended tasks.
     pub delayed: bool,
-    /// Whether a service lacks these tasks. `proffer status` reports it if other frameworks hold their room.
+    /// Whether these tasks are missing instances of a service. If so, `proffer status` reports when other frameworks
+    /// hold their room.
     pub service: bool,
     /// The user in whose share the tasks count. The master ignores it unless the framework is a service of the cluster.
     pub owner: Option<String>,
@@ -100,7 +104,7 @@ impl Demand {
         self.resources_by_agent.get(agent).unwrap_or(&self.resources)
     }
 
-    /// Whether the tasks may run on this agent, whatever its size.
+    /// Whether the tasks may run on this agent. The agent's resources are not considered.
     #[must_use]
     pub fn admits(&self, id: &AgentId, agent: &AgentInfo) -> bool {
         let holds = |group: &Vec<Constraint>| group.iter().all(|constraint| constraint.admits(agent));
@@ -111,12 +115,12 @@ impl Demand {
     }
 }
 
-/// All that a framework waits for.
+/// The complete list of a framework's demands.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SetDemands {
     /// Calls can overtake each other, so the master ignores a lower version than it has seen in this session.
     pub version: u64,
-    /// The most important first.
+    /// The demands, the most important first.
     pub demands: Vec<Demand>,
     /// Whether the scheduler handles [`ReleaseRequest`]s.
     pub releases_tasks: bool,
@@ -128,7 +132,7 @@ pub struct SetDemands {
 pub struct ReleaseRequest {
     /// The task.
     pub task: TaskId,
-    /// The master kills the task after this time. None: it never does.
+    /// The master kills the task after this time. If it is `None`, the master never kills the task for this request.
     pub within: Option<Duration>,
 }
 
@@ -150,16 +154,17 @@ pub struct OfferDetails {
     pub executors: Vec<ExecutorId>,
     /// The parts of the offer that the master has kept for this framework.
     pub kept: Vec<KeptRoom>,
-    /// Another demand waits for this room, so tasks need a `max_completion_time` of at most this. None: no limit.
+    /// If it is set, tasks need a `max_completion_time` of at most this, because another demand waits for the room.
     pub time_limit: Option<Duration>,
     /// Conditions that keep some tasks away from the agent. The master rejects the tasks that they affect.
     pub conditions: Vec<crate::AgentCondition>,
-    /// What apps that run on every agent use there. The rest counts as the whole agent.
+    /// The resources that tasks of apps with an instance on every agent use on this agent. The rest counts as the whole
+    /// agent.
     pub used_on_every_agent: Quantities,
 }
 
 impl OfferDetails {
-    /// Details that say nothing.
+    /// Creates empty details for an offer.
     #[must_use]
     pub const fn new(offer: OfferId) -> Self {
         Self {
@@ -172,7 +177,7 @@ impl OfferDetails {
         }
     }
 
-    /// Whether they say nothing.
+    /// Whether the details are empty.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.executors.is_empty()
@@ -187,9 +192,9 @@ impl OfferDetails {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct KeptRoom {
-    /// What it is for.
+    /// Why the master has kept the room.
     pub purpose: KeptFor,
-    /// How much it is.
+    /// The kept amounts.
     pub resources: Quantities,
 }
 
@@ -205,9 +210,9 @@ impl KeptRoom {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum KeptFor {
-    /// The demand with this id waits for it.
+    /// The demand with this id waits for the room.
     Demand(String),
-    /// This task has ended, and keeps its place for a replacement.
+    /// This task has ended, and the master keeps its resources for a replacement.
     PlaceOf(TaskId),
 }
 
@@ -218,7 +223,7 @@ impl KeptFor {
         if let Self::Demand(id) = self { Some(id) } else { None }
     }
 
-    /// The ended task, if the room is its place.
+    /// The ended task, if the room is kept for its replacement.
     #[must_use]
     pub const fn task(&self) -> Option<&TaskId> {
         if let Self::PlaceOf(task) = self { Some(task) } else { None }

@@ -3,34 +3,36 @@
 use crate::{AgentId, AgentInfo, FrameworkId, OfferId, Resources, Role, agent::Unavailability};
 use std::{sync::Arc, time::Duration};
 
-/// An offer: a claim on resources of one agent. Accepting it is checked by value against what is free then.
+/// A claim on resources of one agent. When a framework accepts it, the master checks the tasks against the resources
+/// that are free at that time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Offer {
-    /// Its id, unique over epochs.
+    /// The offer's id, unique across all epochs.
     pub id: OfferId,
-    /// To whom.
+    /// The framework that gets the offer.
     pub framework: FrameworkId,
-    /// For which of the framework's roles.
+    /// The framework's role for which the resources are offered.
     pub role: Role,
-    /// Of which agent.
+    /// The agent that has the resources.
     pub agent: AgentId,
     /// The agent's description.
     pub agent_info: Arc<AgentInfo>,
-    /// How much.
+    /// The offered resources.
     pub resources: Resources,
-    /// When the agent will not be there; none: nothing is planned.
+    /// The agent's planned maintenance, if any.
     pub unavailability: Option<Unavailability>,
 }
 
-/// How long a refusal holds if the framework names no time.
+/// How long the master withholds declined resources if the framework sets no time.
 pub const REFUSE_DEFAULT: Duration = Duration::from_secs(5);
-/// The longest refusal; longer ones are cut to this (Mesos's limit).
+/// The longest time for which the master withholds declined resources, as in Mesos. Longer times are cut to this.
 pub const REFUSE_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// How a framework wants what it refused to be kept away.
+/// Tells the master how long to withhold the resources that a framework declines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Filters {
-    /// For how long the agent's refused resources, or fewer, are not offered again; zero: no filter.
+    /// For this long, the master does not offer the declined resources of the agent again, nor a subset of them. Zero
+    /// sets no filter.
     pub refuse: Duration,
 }
 

@@ -2,33 +2,34 @@
 
 use crate::{Resources, TaskId};
 
-/// Why an operation was not done. Nothing of it was.
+/// Why the master has rejected an operation. No part of the operation was carried out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rejection {
-    /// The kind, for programs.
+    /// The kind of rejection, on which programs can branch.
     pub kind: RejectionKind,
-    /// The field that is wrong, as a path such as `operations[0].launch.tasks[2].resources`; empty if none is.
+    /// The invalid field, as a path such as `operations[0].launch.tasks[2].resources`. It is empty if no field is at
+    /// fault.
     pub field: String,
-    /// For people, with numbers.
+    /// The reason with its numbers, as text for users.
     pub message: String,
-    /// What is free on the agent now, when it was too little.
+    /// The agent's free resources, if the operation was rejected because they were too few.
     pub free: Option<Resources>,
 }
 
 /// The kinds of refusal. Each tells the caller what to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum RejectionKind {
-    /// The request itself is wrong; sending it again gives the same answer.
+    /// The request is invalid, so a retry gets the same answer.
     Invalid,
-    /// The offer is not outstanding: never made, used, expired or rescinded. Wait for another.
+    /// The offer was never made, is already used, has expired, or was rescinded. Wait for another offer.
     OfferGone,
-    /// More was asked for than the offers and the agent's free resources hold. Ask for less or wait.
+    /// The request needs more resources than the offers have, or than are free on the agent. Ask for less, or wait.
     Conflict,
     /// The agent is not connected. Wait for another offer.
     AgentGone,
-    /// Another part of an all-or-nothing request was refused, or the task of which this is a successor.
+    /// Another part of an all-or-nothing request was rejected, or this is a successor of a rejected task.
     GangAborted,
-    /// The request is of an earlier epoch; whether it was carried out is unknown. Reconcile its tasks.
+    /// The request belongs to an earlier epoch, and may or may not have been carried out. Reconcile its tasks.
     OutcomeUnknown,
     /// The principal may not do this.
     Unauthorized,
@@ -39,6 +40,6 @@ pub enum RejectionKind {
 pub struct TaskVerdict {
     /// The task.
     pub task: TaskId,
-    /// Accepted, or why not.
+    /// `Ok` if the task was accepted, and otherwise the reason for its rejection.
     pub result: Result<(), Rejection>,
 }

@@ -15,10 +15,10 @@ pub fn control_text(control: &TaskControl) -> String {
     words.join(" ")
 }
 
-/// Reads a message for the built-in executor. None: it is no control.
+/// Reads a message for the built-in executor. Returns `None` if the message is not a control.
 #[must_use]
 pub fn parse_control(data: &[u8]) -> Option<TaskControl> {
-    // Longer times could overflow a clock.
+    // Cap the times, because longer ones could overflow a clock.
     let seconds = |text: &str| text.parse::<u64>().ok().map(|seconds| seconds.min(u32::MAX.into()));
     let mut words = str::from_utf8(data).ok()?.strip_prefix("control ")?.split(' ');
     let task = TaskId::new(words.next()?).ok()?;
@@ -40,7 +40,7 @@ pub fn parse_control(data: &[u8]) -> Option<TaskControl> {
                 control.preemption =
                     Some(PreemptionSignal { signal: signal.parse().ok()?, grace_seconds: seconds(grace)? });
             }
-            // A later release may say more.
+            // A later release may add words, so unknown ones are ignored.
             _ => {}
         }
     }

@@ -25,7 +25,7 @@ pub struct Contradiction {
     text: String,
 }
 
-/// A value that has a text.
+/// A value that can be written as the text of a label or variable.
 pub(super) trait Value: Display {
     fn is_meant_by(&self, text: &str) -> bool;
 }
@@ -56,21 +56,21 @@ impl Form {
         if field.is_some() && field != value {
             return Err(self.contradiction(text));
         }
-        // A NUL stays for the validation of variables to find.
+        // A text with a NUL stays in place, so that the validation of variables rejects it.
         if !text.is_empty() && !text.contains('\0') && value.as_ref().is_some_and(|value| is_spelled(value, text)) {
             texts.remove(self.name);
         }
         Ok(value)
     }
 
-    /// Sets the old form. One that already has this value keeps its spelling.
+    /// Sets the old form. If the old form already has this value, its spelling is kept.
     pub(super) fn write(self, value: &dyn Value, texts: &mut Labels) {
         if !texts.get(self.name).is_some_and(|text| value.is_meant_by(text)) {
             texts.insert(self.name.to_owned(), value.to_string());
         }
     }
 
-    /// Adds the old form. One that is already there must have this value.
+    /// Adds the old form. Fails if the old form is already there with another value.
     pub(super) fn merge(self, value: &dyn Value, texts: &mut Labels) -> Result<(), Contradiction> {
         match texts.get(self.name) {
             Some(text) if !value.is_meant_by(text) => return Err(self.contradiction(text)),
@@ -80,7 +80,7 @@ impl Form {
         Ok(())
     }
 
-    /// What the old form adds to the weight of labels or variables.
+    /// The number of bytes that the old form adds to the estimated size of the labels or variables.
     pub(super) fn weight(self, value: &dyn Value) -> usize {
         let mut bytes = self.name.len() + 4;
         for_each_piece(value, |piece| bytes += piece.len());

@@ -27,7 +27,8 @@ pub fn merge_node_failure(why: String, labels: &mut Labels) -> Result<(), Contra
 }
 
 impl TaskStatus {
-    /// Why the agent's prolog or epilog has failed. A job can influence its exit code and message, but never this.
+    /// Why the agent's prolog or epilog has failed. Unlike the exit code and the message, a job cannot influence this
+    /// value.
     #[must_use]
     pub fn node_failure(&self) -> Option<&str> {
         self.labels.get(NODE_FAILURE).map(String::as_str)

@@ -1,7 +1,8 @@
 //! The old forms of a task's options.
 //!
-//! Reading moves each old form into its option, and writing adds it again. An unusual spelling also stays where it was,
-//! so it travels unchanged. A malformed old form sets no option. It travels on, and fails where the option is used.
+//! Reading moves each old form into its option, and writing adds the old form again. An old form with an unusual
+//! spelling also stays among the labels or variables, so that it is passed on unchanged. A malformed old form sets no
+//! option. It is passed on too, and causes an error where the option is used.
 
 use super::form::{Contradiction, Form, Value};
 use crate::{
@@ -102,7 +103,7 @@ pub fn add_variables(options: &TaskOptions, variables: &mut Labels) {
     for_each_variable(options, &mut |form, value| form.write(value, variables));
 }
 
-/// The weight of the old forms of these options.
+/// The estimated size of the old forms of these options, in bytes.
 #[must_use]
 pub fn weight(options: &TaskOptions) -> usize {
     let mut bytes = 0;
@@ -144,7 +145,7 @@ fn visit(form: Form, value: Option<&impl Value>, visitor: Visitor<'_>) {
 /// Reads the old form of the limits.
 ///
 /// # Errors
-/// It is malformed.
+/// The label is malformed.
 pub fn limits(labels: &Labels) -> Result<ResourceLimits, InvalidLimits> {
     labels.get(LIMITS).map_or(Ok(ResourceLimits::default()), |text| text.parse())
 }
@@ -152,7 +153,7 @@ pub fn limits(labels: &Labels) -> Result<ResourceLimits, InvalidLimits> {
 /// Reads the old form of the private IPC namespace.
 ///
 /// # Errors
-/// It is malformed.
+/// The variable is malformed.
 pub fn private_ipc(variables: &Labels) -> Result<Option<PrivateIpc>, InvalidIpc> {
     variables.get(PRIVATE_IPC).map(|text| text.parse()).transpose()
 }
@@ -160,12 +161,12 @@ pub fn private_ipc(variables: &Labels) -> Result<Option<PrivateIpc>, InvalidIpc>
 /// Reads the old form of the limit on kept output.
 ///
 /// # Errors
-/// It is malformed.
+/// The variable is malformed.
 pub fn keep_output_mib(variables: &Labels) -> Result<Option<u32>, InvalidOutputLimit> {
     variables.get(KEEP_OUTPUT).map(|text| output::parse_limit(text)).transpose()
 }
 
-/// A switch that is on. One that is off needs no old form.
+/// The value of a boolean option that is on. An option that is off has no old form.
 #[derive(PartialEq)]
 struct On;
 

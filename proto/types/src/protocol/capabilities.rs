@@ -1,9 +1,10 @@
-//! The optional parts of the protocol that a process understands. Its peers decide by these, never by its version.
+//! The optional parts of the protocol that a process understands. Its peers check these capabilities, and never compare
+//! versions.
 
 /// An optional part of the protocol. Processes of 0.3 list none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Capability {
-    /// It understands a typed [`crate::control::TaskControl`].
+    /// The process understands a typed [`crate::control::TaskControl`].
     TaskControl,
     /// A master keeps room for [`crate::demand::Demand`]s.
     Demands,
@@ -50,26 +51,26 @@ impl Capability {
 pub struct Capabilities(u32);
 
 impl Capabilities {
-    /// Those of this release's masters.
+    /// The capabilities of this release's masters.
     pub const MASTER: Self =
         Self(0).with(Capability::TaskControl).with(Capability::Demands).with(Capability::NamedFrameworks);
-    /// Those of this release's agents, on any machine.
+    /// The capabilities that this release's agents have on every machine.
     pub const AGENT: Self = Self(0)
         .with(Capability::TaskControl)
         .with(Capability::VolumeTransfers)
         .with(Capability::UnixIds)
         .with(Capability::UserLookups)
         .with(Capability::ExecutorShutdown);
-    /// Those of this release's built-in executor.
+    /// The capabilities of this release's built-in executor.
     pub const EXECUTOR: Self = Self(0).with(Capability::TaskControl).with(Capability::UnixIds).with(Capability::Logins);
 
-    /// The same set with one more.
+    /// Returns the set with this capability added.
     #[must_use]
     pub const fn with(self, capability: Capability) -> Self {
         Self(self.0 | capability.bit())
     }
 
-    /// Whether the set has this one.
+    /// Whether the set contains this capability.
     #[must_use]
     pub const fn contains(self, capability: Capability) -> bool {
         self.0 & capability.bit() != 0

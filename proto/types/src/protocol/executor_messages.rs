@@ -8,12 +8,12 @@ use crate::{
 };
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-/// What an executor says.
+/// A message from an executor to its agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FromExecutor {
-    /// Who it is. First of all, and once.
+    /// Identifies the executor. It must be the first message on a connection, and must not be repeated.
     Subscribe(Subscription),
-    /// What became of tasks, in order for each.
+    /// Status updates. The updates of each task are in order.
     Updates(Vec<NumberedStatus>),
     /// Bytes for the scheduler.
     Message(Vec<u8>),
@@ -39,72 +39,72 @@ impl FromExecutor {
     }
 }
 
-/// Who an executor is and what it holds.
+/// An executor's identity, tasks and unacknowledged updates.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subscription {
-    /// Whose.
+    /// The executor's framework.
     pub framework: FrameworkId,
-    /// Which.
+    /// The executor's id.
     pub executor: ExecutorId,
-    /// Proves that the agent started it.
+    /// The secret that proves that the agent has started this executor.
     pub token: String,
-    /// Its tasks that are not over.
+    /// The executor's tasks that have not ended.
     pub tasks: Vec<TaskId>,
     /// Updates that the agent has not acknowledged.
     pub unacknowledged: Vec<NumberedStatus>,
-    /// Its process id.
+    /// The executor's process id.
     pub pid: u32,
-    /// The optional parts of the protocol that it understands.
+    /// The optional parts of the protocol that the executor understands.
     pub capabilities: Capabilities,
 }
 
-/// A report with the executor's number of it, from 1 for each task.
+/// A status update with the number that the executor has given it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NumberedStatus {
-    /// The number.
+    /// The update's number. It starts at 1 for each task.
     pub number: u64,
-    /// The report; the agent fills in sequence, source, agent and executor.
+    /// The update. The agent fills in its sequence, source, agent and executor.
     pub status: TaskStatus,
 }
 
-/// What an agent says to an executor.
+/// A message from an agent to an executor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ToExecutor {
-    /// It is welcome.
+    /// The agent has accepted the subscription.
     Subscribed {
-        /// Where it is.
+        /// The agent's id.
         agent: AgentId,
         /// The agent's hostname.
         hostname: String,
-        /// From the polite to the hard kill where a task says nothing.
+        /// The time between SIGTERM and SIGKILL for a task without its own grace period.
         kill_grace: Duration,
     },
-    /// Start these; those already started are passed over.
+    /// Start these tasks. Skip any that were already started.
     Launch {
         /// The tasks.
         tasks: Vec<TaskLaunch>,
-        /// Whether they live and die together.
+        /// Whether the tasks are a group. If one task of a group fails or is killed, the others are killed too.
         group: bool,
     },
-    /// End these. A second kill may only shorten the time that a task gets.
+    /// Kill these tasks. A second kill can only shorten the time that a task gets to stop.
     Kill {
-        /// Which.
+        /// The ids of the tasks.
         tasks: Vec<TaskId>,
-        /// How long they get.
+        /// How long the tasks get to stop.
         policy: KillPolicy,
     },
-    /// The agent has these updates on disk, for each task up to a number.
+    /// The agent has stored each of these tasks' updates up to the given number.
     Acknowledged(Vec<(TaskId, u64)>),
     /// Bytes from the scheduler.
     Message(Vec<u8>),
-    /// Change a running task. Only for executors with that capability.
+    /// Change a running task. The agent only sends this to executors with the capability `TaskControl`.
     ControlTask(TaskControl),
-    /// End all tasks, undrained, then yourself.
+    /// Kill all tasks without draining them, and then exit.
     Shutdown {
-        /// From the polite to the hard kill; none: what each task says.
+        /// The time between SIGTERM and SIGKILL. If it is `None`, each task's own grace period applies.
         grace: Option<Duration>,
     },
-    /// The same for a custom executor whose framework was removed.
+    /// Like `Shutdown`, but it also tells a custom executor that its framework was removed.
     FrameworkRemoved,
 }
 
@@ -113,12 +113,13 @@ pub enum ToExecutor {
 pub struct TaskLaunch {
     /// The task.
     pub task: Arc<TaskInfo>,
-    /// Its sandbox.
+    /// The path of the task's sandbox.
     pub sandbox: PathBuf,
-    /// As whom, if its command names nobody.
+    /// The task's Unix user, unless its command names one.
     pub user: Option<String>,
-    /// Whether an earlier start of this executor had it already: then it is adopted or reported failed, never started.
+    /// Whether an earlier start of this executor may have had the task. If so, the executor adopts the task or reports
+    /// its end, and never starts it.
     pub adopt: bool,
-    /// The GPUs that the agent has assigned to it. Empty if it has none, or if an agent of the first release launches it.
+    /// The GPUs that the agent has assigned to the task. Agents of the first release leave this empty.
     pub gpus: Vec<GpuDevice>,
 }

@@ -2,22 +2,22 @@
 
 use std::borrow::Cow;
 
-/// Reasons, the weightiest first.
+/// The reasons why something waits.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Explanation {
-    /// The gist in one line.
+    /// A summary in one line.
     pub summary: String,
-    /// The reasons.
+    /// The reasons, the most important first.
     pub reasons: Vec<ReasonLine>,
 }
 
 /// One reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReasonLine {
-    /// For programs.
+    /// The reason's code, on which programs can branch.
     pub code: Cow<'static, str>,
-    /// For people, with numbers.
+    /// The reason with its numbers, as text for users.
     pub message: String,
-    /// How many agents it concerns; 0: it is not about agents.
+    /// The number of agents to which the reason applies, or 0 if it is not about agents.
     pub agents: u32,
 }

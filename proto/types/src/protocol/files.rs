@@ -2,21 +2,21 @@
 
 use crate::TaskKey;
 
-/// What is wanted of which file.
+/// A request for a file or directory in a task's sandbox.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileRequest {
-    /// Whose sandbox.
+    /// The task that owns the sandbox.
     pub key: TaskKey,
-    /// The path in the sandbox, which does not lead out of it; empty: the sandbox itself.
+    /// The path within the sandbox, which it must not leave. An empty path means the sandbox itself.
     pub path: String,
-    /// What to do.
+    /// Whether to list, read or follow the path.
     pub action: FileAction,
-    /// Where reading starts, in bytes; negative: so many before the end.
+    /// The offset in bytes at which reading starts. A negative offset counts from the end.
     pub offset: i64,
-    /// How much is read at most, in bytes; none: all.
+    /// The maximum number of bytes to read. The default is unlimited.
     pub length: Option<u64>,
-    /// Whether the path is an output of the task, which is read over all parts of it that are kept. The offset counts from
-    /// the first byte that the task ever wrote to it.
+    /// Whether the path is an output of the task, whose rotated parts are read as one file. The offset then counts from
+    /// the first byte that the task ever wrote to that output.
     pub whole: bool,
 }
 
@@ -25,17 +25,17 @@ pub struct FileRequest {
 pub enum FileAction {
     /// List a directory.
     List,
-    /// Read a file to its present end.
+    /// Read a file up to its current end.
     Read,
-    /// Read a file, and what is appended until the task is over.
+    /// Read a file, and keep reading appended data until the task ends.
     Follow,
 }
 
-/// What a master asks an agent to open a stream for.
+/// A master's request that an agent opens a data stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OpenData {
-    /// Comes back as the first message of the stream.
+    /// The token that the agent sends back as the first message of the stream.
     pub token: String,
-    /// What is wanted.
+    /// The file request that the stream answers.
     pub request: FileRequest,
 }

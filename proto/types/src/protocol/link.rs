@@ -9,23 +9,24 @@ use crate::{
 };
 use std::{sync::Arc, time::Duration};
 
-/// What an agent says.
+/// A message from an agent to a master.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FromAgent {
-    /// Who it is and what it holds. First of all, and again when its description changes.
+    /// The agent's description, tasks and executors. The agent sends this first, and again when its description
+    /// changes.
     Register(Box<Registration>),
-    /// Updates of tasks, in order for each.
+    /// Status updates. The updates of each task are in order.
     Updates(Vec<(FrameworkId, TaskStatus)>),
-    /// The answer to a ping, or news that the master does not have to ask for.
+    /// The answer to a ping. The agent also sends it unasked when its conditions change.
     Pong {
-        /// As in the latest ping.
+        /// The number of the latest ping.
         number: u64,
-        /// All present conditions of its machine.
+        /// All current conditions of the agent's machine.
         conditions: Vec<AgentCondition>,
     },
     /// The answer to [`ToAgent::LookUpUser`].
     UserLookedUp {
-        /// As in the question.
+        /// The name of the user that the master asked about.
         name: String,
         /// Whether the machine knows that user.
         is_known: bool,
@@ -34,35 +35,35 @@ pub enum FromAgent {
     Message(ExecutorMessage),
     /// An executor ended.
     ExecutorExited {
-        /// Whose.
+        /// The executor's framework.
         framework: FrameworkId,
-        /// Which.
+        /// The executor's id.
         executor: ExecutorId,
-        /// How.
+        /// How the executor ended, as text for users.
         message: String,
     },
     /// The data of these volumes is gone.
     VolumesWiped(Vec<VolumeId>),
-    /// Tasks that are over and whose sandboxes it still has, those that ended first before others.
+    /// Ended tasks whose sandboxes the agent still has, in the order in which they ended.
     Past(Vec<PastTask>),
 }
 
-/// A task that is over, as its agent remembers it.
+/// An ended task, as its agent remembers it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PastTask {
-    /// Which.
+    /// The task's framework and id.
     pub key: TaskKey,
-    /// By which executor.
+    /// The executor that ran the task.
     pub executor: ExecutorId,
-    /// For which role its resources were offered.
+    /// The role for which the task's resources were offered.
     pub role: Role,
-    /// For people.
+    /// The task's name, as users see it.
     pub name: String,
-    /// Resources of the task.
+    /// The task's resources.
     pub resources: Resources,
-    /// How it ended.
+    /// The task's terminal update.
     pub latest: TaskStatus,
-    /// Those of its options that say whose it is, so that they can still read its files.
+    /// The options that name the task's owner, app and job, so that the owner can still read the task's files.
     pub options: TaskOptions,
 }
 
@@ -70,7 +71,8 @@ impl PastTask {
     /// Longest message or name that is remembered, in bytes.
     const MESSAGE_MAX: usize = 1024;
 
-    /// The part of a task that is worth remembering, without its framework's private data in the last report.
+    /// Creates the record of an ended task. It shortens long texts, and drops the data and labels of the last update,
+    /// which are private to the framework.
     #[must_use]
     pub fn new(
         key: TaskKey,
@@ -92,44 +94,45 @@ impl PastTask {
     }
 }
 
-/// The number of the pings by which a master shows that it is still reading a large registration.
+/// The ping number with which a master shows that it is still reading a large registration.
 pub const REGISTRATION_PING: u64 = 0;
 
-/// Who an agent is and what it holds.
+/// An agent's description, tasks and executors, which it sends on each new link.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Registration {
-    /// Its id; none: the master names it.
+    /// The agent's id. If it has none yet, the master chooses one.
     pub id: Option<AgentId>,
-    /// Its cluster; none: it belongs to none yet.
+    /// The agent's cluster, or `None` if it has not joined one yet.
     pub cluster: Option<ClusterId>,
-    /// Its description.
+    /// The agent's description.
     pub info: AgentInfo,
-    /// The highest epoch it has seen.
+    /// The highest epoch that the agent has seen.
     pub epoch: Epoch,
-    /// Its tasks that are not over, and those with unacknowledged updates.
+    /// The agent's tasks that have not ended, or that have unacknowledged updates.
     pub tasks: Vec<AgentTask>,
-    /// Its executors that run.
+    /// The agent's running executors.
     pub executors: Vec<AgentExecutor>,
-    /// Which descriptions of tasks it can read, see [`crate::TASK_FORMAT`].
+    /// The newest format of task descriptions that the agent can read. See [`crate::TASK_FORMAT`].
     pub task_format: u32,
-    /// The optional parts of the protocol that it understands.
+    /// The optional parts of the protocol that the agent understands.
     pub capabilities: Capabilities,
     /// The places of ended tasks that still wait for a replacement.
     pub places: Vec<KeptPlace>,
-    /// The persistent volumes on its disk.
+    /// The persistent volumes on the agent's disk.
     pub volumes: Vec<VolumeInfo>,
-    /// All present conditions of its machine.
+    /// All current conditions of the agent's machine.
     pub conditions: Vec<AgentCondition>,
-    /// What tells it from a copy of its disk.
+    /// Lets the master tell the agent apart from another machine with a copy of its disk.
     pub boot: Boot,
 }
 
-/// The running system of an agent's machine.
+/// Identifies the current boot of an agent's machine.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Boot {
-    /// The kernel's boot id. Empty: unknown.
+    /// The kernel's boot id, or empty if it is unknown.
     pub id: String,
-    /// Whether a master has refused this agent as a copy. A new leader would not know.
+    /// Whether a master has refused this agent as a copy. The agent reports that, because a new leader would not know
+    /// it.
     pub was_refused_as_copy: bool,
 }
 
@@ -138,140 +141,143 @@ pub struct Boot {
 pub struct KeptPlace {
     /// The ended task.
     pub key: TaskKey,
-    /// For which role its resources were offered.
+    /// The role for which the task's resources were offered.
     pub role: Role,
-    /// Its resources.
+    /// The task's resources.
     pub resources: Resources,
-    /// How much longer the master keeps them.
+    /// How much longer the master keeps the resources.
     pub remaining: Duration,
 }
 
 /// A task as its agent knows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentTask {
-    /// Which.
+    /// The task's framework and id.
     pub key: TaskKey,
-    /// By which executor.
+    /// The executor that runs the task.
     pub executor: ExecutorId,
-    /// For which role its resources were offered.
+    /// The role for which the task's resources were offered.
     pub role: Role,
-    /// Its description; none once it is over.
+    /// The task's description. It is `None` once the task has ended.
     pub info: Option<Arc<TaskInfo>>,
-    /// Its newest report, acknowledged or not.
+    /// The task's latest update, whether it is acknowledged or not.
     pub latest: TaskStatus,
-    /// Its unacknowledged updates, in order.
+    /// The task's unacknowledged updates, in order.
     pub unacknowledged: Vec<TaskStatus>,
 }
 
 /// An executor as its agent knows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentExecutor {
-    /// Whose.
+    /// The executor's framework.
     pub framework: FrameworkId,
-    /// Which; the built-in one uses no resources of its own account.
+    /// The executor's description. The built-in executor claims no resources for itself.
     pub info: ExecutorInfo,
-    /// For which role its resources were offered.
+    /// The role for which the executor's resources were offered.
     pub role: Role,
 }
 
 /// Bytes from or for an executor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecutorMessage {
-    /// Whose.
+    /// The executor's framework.
     pub framework: FrameworkId,
-    /// Which.
+    /// The executor's id.
     pub executor: ExecutorId,
-    /// What.
+    /// The message's content.
     pub data: Vec<u8>,
 }
 
-/// What a master says; the epoch goes beside it.
+/// A message from a master to an agent. The master sends its epoch with each one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ToAgent {
-    /// It is admitted, durably.
+    /// The master has admitted the agent, and has stored that in the registry.
     Registered {
-        /// Its id.
+        /// The agent's id.
         id: AgentId,
-        /// Its cluster.
+        /// The cluster's id.
         cluster: ClusterId,
-        /// A ping comes at least so often.
+        /// The maximum time between two pings.
         ping_interval: Duration,
-        /// After so many missed ones the agent looks for the master anew.
+        /// After this many missed pings, the agent looks for the leader again.
         ping_misses: u32,
-        /// Over how long the agents spread when another master leads.
+        /// After a change of leader, each agent waits a random time up to this long, so that they don't all register at
+        /// once.
         reconnect_within: Duration,
-        /// Of how many tasks that are over the agent should tell.
+        /// How many of its most recently ended tasks the agent should report.
         past_tasks_max: u32,
     },
-    /// It is not admitted; the link ends.
+    /// The master does not admit the agent, and closes the link.
     Refused {
-        /// Why.
+        /// The reason, on which the agent branches.
         reason: RefusedReason,
-        /// For people.
+        /// The reason, as text for operators.
         message: String,
     },
-    /// Start these.
+    /// Start these tasks.
     Launch(Box<AgentLaunch>),
-    /// End these.
+    /// Kill these tasks.
     Kill {
-        /// Whose.
+        /// The tasks' framework.
         framework: FrameworkId,
-        /// Which.
+        /// The ids of the tasks.
         tasks: Vec<crate::TaskId>,
-        /// How long they get.
+        /// How long the tasks get to stop.
         policy: KillPolicy,
-        /// The longest that any of them gets in all, whatever it or its agent says; a custom executor that does not end them
-        /// then is killed with all that it holds. None: no limit.
+        /// A limit on each task's drain time and grace period together, which overrides all other settings. If a custom
+        /// executor has not stopped the tasks by then, the agent kills it with all its tasks.
         max_grace: Option<Duration>,
-        /// Whether the master takes their room back for a guarantee.
+        /// Whether the master kills the tasks to make room for another role's guarantee.
         reclaims: bool,
     },
     /// Updates up to these numbers need not be sent again.
     Acknowledge(Vec<(TaskKey, u64)>),
-    /// Are you there?
+    /// Checks that the agent is alive. The agent answers with a pong that has the same number.
     Ping(u64),
-    /// A framework is gone: end all that is its.
+    /// Stop all tasks and executors of a framework that was removed.
     ShutdownFramework(FrameworkId),
-    /// End this custom executor with its tasks. Only for agents with that capability.
+    /// Stop this custom executor and its tasks. The master only sends this to agents with the capability
+    /// `ExecutorShutdown`.
     ShutdownExecutor(FrameworkId, ExecutorId),
     /// Bytes for an executor.
     Message(ExecutorMessage),
-    /// Change a running task of this framework. Only for agents with that capability.
+    /// Change a running task of this framework. The master only sends this to agents with the capability `TaskControl`.
     ControlTask(FrameworkId, TaskControl),
-    /// Remove the data of these volumes: they are no more.
+    /// Remove the data of these destroyed volumes.
     WipeVolumes(Vec<VolumeId>),
-    /// Does the machine know this Unix user? Only for agents with that capability.
+    /// Check whether the machine knows this Unix user. The master only sends this to agents with the capability
+    /// `UserLookups`.
     LookUpUser(String),
 }
 
 /// Tasks for an agent to start.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentLaunch {
-    /// Whose.
+    /// The tasks' framework.
     pub framework: FrameworkId,
-    /// As whom, if a task names nobody.
+    /// The Unix user for the tasks that name none.
     pub user: Option<String>,
-    /// For which role the resources were offered.
+    /// The role for which the resources were offered.
     pub role: Role,
-    /// What.
+    /// The tasks and their executor.
     pub launch: Launch,
 }
 
 /// Why an agent is not admitted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RefusedReason {
-    /// It is of another cluster. It changes nothing and tries again.
+    /// The agent belongs to another cluster. It keeps its tasks, and tries again.
     WrongCluster,
-    /// An operator said that it is gone: it ends its tasks, its id is dead.
+    /// An operator has marked the agent as gone. The agent stops its tasks, and its id cannot be used again.
     Gone,
-    /// Its description is wrong.
+    /// The agent's description is invalid.
     Invalid,
-    /// The master leads no more.
+    /// The master is no longer the leader.
     NotLeader,
-    /// Another machine has its id, and still answers.
+    /// Another machine has the agent's id, and still answers.
     Copy,
 }
 
-// The names in 0.2.
+// These aliases keep the names of 0.2 working.
 #[doc(hidden)]
 pub use {AgentExecutor as HeldExecutor, AgentTask as HeldTask};

@@ -8,26 +8,27 @@ use std::time::Duration;
 pub struct Query {
     /// The task.
     pub task: TaskId,
-    /// Where the scheduler believes it is; helps to tell "gone" from "unknown".
+    /// The agent on which the scheduler expects the task. It helps the master to tell a gone task from an unknown one.
     pub agent: Option<AgentId>,
 }
 
 /// The answer for one task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// This is its state.
+    /// The task's current status.
     Status(TaskStatus),
-    /// Nobody can say yet: agents that may hold it have not come back after a failover. Not a task state; ask again.
+    /// The master does not know yet, because agents that may have the task have not reconnected after a failover. This
+    /// is not a task state, so ask again later.
     Recovering {
         /// The task.
         task: TaskId,
-        /// When asking again makes sense.
+        /// How long to wait before asking again.
         retry_after: Duration,
     },
 }
 
 impl Answer {
-    /// The task it is about.
+    /// The task that the answer is about.
     #[must_use]
     pub fn task(&self) -> &TaskId {
         match self {

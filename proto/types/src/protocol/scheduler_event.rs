@@ -16,7 +16,7 @@ pub enum SchedulerEvent {
     Standby(FrameworkId),
     /// The stored state of the named framework. It comes once, directly before the first `Subscribed`.
     StoredState(Entries),
-    /// Every task that was asked about since the latest new session has an answer.
+    /// The master has answered for every task that the scheduler has asked about since the latest new session began.
     Reconciled,
     /// The scheduler is subscribed.
     Subscribed {
@@ -71,7 +71,7 @@ pub enum SchedulerEvent {
     DemandsUnsupported,
     /// A call was refused as a whole.
     Refused {
-        /// Its name.
+        /// The name of the call.
         call: &'static str,
         /// The reason.
         refusal: Refusal,

@@ -22,52 +22,52 @@ use std::{
 /// Opens a scheduler's event stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subscribe {
-    /// The framework; with an id, this scheduler takes over.
+    /// The framework's description. If it has an id, this scheduler takes over that framework.
     pub framework: FrameworkInfo,
-    /// Which scheduler of the framework: lower than the registered one is refused, higher takes over. Of equal ones, the
-    /// later takes over.
+    /// Orders the schedulers of a framework. The master refuses a lower incarnation than the registered one, and a
+    /// higher one takes over. With equal incarnations, the later subscription takes over.
     pub incarnation: u64,
-    /// Tells equal ones apart. None: their sessions do.
+    /// Tells apart schedulers with the same incarnation. Without this id, the master compares their sessions.
     pub scheduler: Option<SchedulerId>,
-    /// The cluster that the framework's id is of.
+    /// The cluster that has issued the framework's id.
     pub cluster: Option<ClusterId>,
-    /// What it wants.
+    /// Which offers the scheduler wants, and how many at a time.
     pub wants: Wants,
     /// Where an earlier stream broke off.
     pub resume: Option<Resume>,
-    /// What happens to its tasks when their agent drains.
+    /// What happens to the framework's tasks when their agent drains.
     pub drain_policy: DrainPolicy,
-    /// Whether it takes offers below the master's minimum.
+    /// Whether the scheduler takes offers below the master's minimum.
     pub small_offers: bool,
-    /// Whether it gets no offers of reservations that schedulers have made.
+    /// Whether the scheduler wants no offers of reservations that schedulers have made.
     pub skips_reservations: bool,
-    /// Whether the framework's name is a lasting one.
+    /// Whether this is a named framework, which the master finds or creates by its name.
     pub by_name: bool,
-    /// The latest version of the stored state that the scheduler has read or written. None: it was never active.
+    /// The latest version of the stored state that the scheduler has read or written, or `None` if it was never active.
     pub state_version: Option<u64>,
 }
 
-/// What offers a framework wants and how much it can take.
+/// Which offers a framework wants, and how many offers and updates it can take at a time.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Wants {
-    /// Roles without offers until revived.
+    /// The roles that get no offers until the scheduler revives them.
     pub suppressed: Vec<Role>,
-    /// Which offers, by role; a role without an entry takes all.
+    /// The offer constraints of each role. A role without an entry takes all offers.
     pub constraints: BTreeMap<Role, OfferConstraints>,
-    /// How much at once.
+    /// How many offers and updates the scheduler can take at a time.
     pub credit: Credit,
 }
 
-/// How much a scheduler can take at once.
+/// How many offers and updates a scheduler can take at a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Credit {
-    /// Offers outstanding.
+    /// The maximum number of outstanding offers.
     pub offers: u32,
-    /// Updates unacknowledged.
+    /// The maximum number of unacknowledged updates.
     pub updates: u32,
 }
 
-/// What a scheduler may have at once at most, and if it says nothing.
+/// The highest credit for offers and for updates. It is also the default.
 pub const CREDIT_MAX: u32 = 100_000;
 
 impl Default for Credit {
@@ -85,21 +85,21 @@ pub struct Resume {
     pub after_event: u64,
 }
 
-/// Something a scheduler must know, numbered within its session.
+/// An event for a scheduler, with its number in the session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NumberedEvent {
-    /// From 1, without gaps; heartbeats repeat the last.
+    /// The event's number, which counts up from 1 without gaps. A heartbeat repeats the previous number.
     pub number: u64,
     /// The master's epoch.
     pub epoch: Epoch,
-    /// What happened.
+    /// The event itself.
     pub event: Event,
 }
 
-/// Something a scheduler must know.
+/// An event that a master sends to a scheduler.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// Another scheduler of the named framework is active. This repeats instead of heartbeats.
+    /// Another scheduler of the named framework is active. The master repeats this event instead of sending heartbeats.
     Standby {
         /// The framework's id.
         framework: FrameworkId,
@@ -113,17 +113,17 @@ pub enum Event {
         /// The entries of this part.
         entries: Changes,
     },
-    /// The subscription stands. Only the two events above and `Closed` can come before it.
+    /// The master has accepted the subscription. Only `Standby`, `StoredState` and `Closed` can come before this event.
     Subscribed {
         /// The framework's id.
         framework: FrameworkId,
-        /// Goes into every call.
+        /// The session id, which the scheduler must send with every call.
         session: SessionId,
         /// The cluster.
         cluster: ClusterId,
-        /// A heartbeat comes at least so often.
+        /// The maximum time between two heartbeats.
         heartbeat_interval: Duration,
-        /// Whether the stream goes on where it broke off; if not, earlier offers are gone.
+        /// Whether the stream continues where it broke off. If not, all earlier offers are invalid.
         resumed: bool,
         /// The master's version.
         version: String,
@@ -132,39 +132,39 @@ pub enum Event {
     },
     /// New offers, and the details of those that have some.
     Offers(Vec<Offer>, Vec<OfferDetails>),
-    /// Offers that are no more.
+    /// Offers that are no longer valid.
     Rescinded(Vec<OfferId>),
-    /// Updates of tasks, in order for each.
+    /// Status updates. The updates of each task are in order.
     Updates(Vec<TaskStatus>),
     /// Bytes from an executor.
     Message {
-        /// Where it is.
+        /// The executor's agent.
         agent: AgentId,
-        /// Which.
+        /// The executor's id.
         executor: ExecutorId,
-        /// What it says.
+        /// The message's content.
         data: Vec<u8>,
     },
-    /// An agent, or one executor of it, is lost. For information.
+    /// An agent or one of its executors is lost. This is only informational.
     Failure {
         /// The agent.
         agent: AgentId,
-        /// The executor; none: the whole agent.
+        /// The executor, or `None` if the whole agent is lost.
         executor: Option<ExecutorId>,
-        /// Why.
+        /// The reason, as text for users.
         message: String,
     },
     /// Drains and maintenance of agents.
     AgentNotices(AgentNotices),
     /// All tasks that the scheduler is asked to end.
     Release(Vec<ReleaseRequest>),
-    /// Nothing; the connection is alive.
+    /// Shows that the connection is alive.
     Heartbeat,
     /// The stream ends after this.
     Closed {
-        /// Why.
+        /// The reason, on which the scheduler branches.
         reason: CloseReason,
-        /// For people.
+        /// The reason, as text for users.
         message: String,
     },
 }
@@ -172,94 +172,95 @@ pub enum Event {
 /// Why a stream ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CloseReason {
-    /// Another scheduler of the framework took over. Final.
+    /// Another scheduler of the framework has taken over. This scheduler must not subscribe again.
     Superseded,
     /// The same scheduler opened another stream.
     Reconnected,
-    /// The framework was torn down. Final.
+    /// The framework was torn down. The scheduler must not subscribe again.
     Removed,
     /// The scheduler read too slowly.
     TooSlow,
-    /// The master leads no more.
+    /// The master is no longer the leader.
     LeadershipLost,
 }
 
-/// Something a scheduler asks for within its session.
+/// A scheduler's request within its session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Call {
-    /// Uses offers.
+    /// Accepts offers, and launches tasks on them.
     Accept(Accept),
-    /// Refuses offers.
+    /// Declines offers.
     Decline {
-        /// Which.
+        /// The ids of the offers.
         offers: Vec<OfferId>,
-        /// How long they are kept away.
+        /// How long the master withholds the declined resources.
         filters: Filters,
     },
-    /// Ends suppression and filters of roles; none: of all.
+    /// Ends the suppression and clears the filters of these roles. An empty list means all roles.
     Revive(Vec<Role>),
-    /// Stops offers for roles; none: for all.
+    /// Stops offers for these roles. An empty list means all roles.
     Suppress(Vec<Role>),
     /// Replaces the framework's demands.
     SetDemands(SetDemands),
     /// Kills tasks.
     Kill {
-        /// Which.
+        /// The ids of the tasks.
         tasks: Vec<TaskId>,
-        /// How long they get.
+        /// How long the tasks get to stop.
         policy: KillPolicy,
     },
     /// Acknowledges updates, for each task up to a number.
     Acknowledge(Vec<(TaskId, u64)>),
-    /// Asks about tasks.
+    /// Asks for the current state of tasks.
     Reconcile {
-        /// Which; none: all.
+        /// The tasks to ask about. An empty list means all tasks.
         queries: Vec<Query>,
-        /// Of all, those after this one; none: from the first.
+        /// When asking about all tasks, the answer continues after this task. Without it, the answer starts at the
+        /// first task.
         after: Option<TaskId>,
     },
     /// Sends bytes to an executor.
     SendMessage {
-        /// Where it is.
+        /// The executor's agent.
         agent: AgentId,
-        /// Which.
+        /// The executor's id.
         executor: ExecutorId,
-        /// What.
+        /// The message's content.
         data: Vec<u8>,
     },
     /// Changes a running task of the built-in executor.
     ControlTask {
-        /// Where it runs.
+        /// The task's agent.
         agent: AgentId,
-        /// Its wanted state.
+        /// The state that the task should have.
         control: TaskControl,
     },
     /// Ends a custom executor with its tasks.
     ShutdownExecutor {
-        /// Where it is.
+        /// The executor's agent.
         agent: AgentId,
-        /// Which.
+        /// The executor's id.
         executor: ExecutorId,
     },
-    /// Sets resources of an agent aside for a role of the framework.
+    /// Reserves resources of an agent for a role of the framework.
     Reserve {
-        /// Of which agent.
+        /// The agent that has the resources.
         agent: AgentId,
-        /// What; one of the same id is changed.
+        /// The reservation. It replaces one with the same id.
         reservation: Box<ReservationInfo>,
     },
-    /// Gives them back. Data on their volumes is removed.
+    /// Removes a reservation, and the data of its volumes.
     Unreserve {
-        /// Of which agent.
+        /// The agent that has the reservation.
         agent: AgentId,
-        /// Which.
+        /// The reservation's id.
         reservation: ReservationId,
     },
     /// Destroys a volume with its data.
     DestroyVolume {
-        /// Its agent.
+        /// The volume's agent.
         agent: AgentId,
-        /// Its id.
+        /// The volume's id.
         volume: VolumeId,
     },
     /// Changes the stored state of a named framework.
@@ -271,105 +272,107 @@ pub enum Call {
     },
     /// Shows that the scheduler is alive.
     KeepAlive,
-    /// Replaces the framework's description and wants.
+    /// Replaces the framework's description and its [`Wants`].
     UpdateFramework {
-        /// The description.
+        /// The new description.
         framework: Box<FrameworkInfo>,
-        /// What it wants.
+        /// Which offers the scheduler wants, and how many at a time.
         wants: Wants,
     },
     /// Removes the framework for good.
     Teardown,
-    /// Asks why.
+    /// Asks why the framework or a task waits.
     Explain(Subject),
 }
 
-/// Uses offers.
+/// A call that accepts offers, and launches tasks on them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Accept {
-    /// A retry with the same id gets the first answer.
+    /// The call's id. A retry with the same id gets the first answer.
     pub request: RequestId,
-    /// What is done with which offers.
+    /// The offers and launches, grouped by agent.
     pub acceptances: Vec<Acceptance>,
-    /// Whether everything is done or nothing.
+    /// Whether the master rejects all tasks if it rejects one.
     pub all_or_nothing: bool,
-    /// Tasks that are left out because they are malformed. They count as refused; who reads the call tells their verdicts.
+    /// The positions of malformed tasks, which were left out when the call was decoded. They count as rejected. The
+    /// code that decoded the call adds their verdicts to the answer.
     pub malformed: BTreeSet<TaskPosition>,
 }
 
-/// Where a task stands in an [`Accept`], counted before anything was left out.
+/// The position of a task in an [`Accept`], counted before malformed tasks were left out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskPosition {
-    /// The number of its acceptance.
+    /// The index of the acceptance in the call.
     pub acceptance: usize,
-    /// The number of its launch in there.
+    /// The index of the launch in that acceptance.
     pub launch: usize,
-    /// Its own number in there.
+    /// The index of the task in that launch.
     pub task: usize,
 }
 
 impl TaskPosition {
-    /// Whether both stand in the same launch.
+    /// Whether both positions are in the same launch.
     #[must_use]
     pub fn launches_with(self, other: Self) -> bool {
         (self.acceptance, self.launch) == (other.acceptance, other.launch)
     }
 }
 
-/// What is done with offers of one agent.
+/// Offers of one agent, and the launches that use them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Acceptance {
     /// The offers, all of one agent.
     pub offers: Vec<OfferId>,
-    /// What is launched, in order; none: the offers are refused.
+    /// The launches, in order. An empty list declines the offers.
     pub launches: Vec<Launch>,
-    /// For what is left over.
+    /// The filters for the resources that the launches leave unused.
     pub filters: Filters,
 }
 
-/// What is asked about.
+/// The object that [`Call::Explain`] asks about.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subject {
     /// The framework itself.
     Framework,
     /// A task that was launched.
     Task(TaskId),
-    /// A task that might be.
+    /// A hypothetical task, which is described by its resources.
     Shape {
-        /// What it needs on one agent.
+        /// The resources that the task would need on one agent.
         resources: Resources,
-        /// For which role; none: the framework's first.
+        /// The task's role. The default is the framework's first role.
         role: Option<Role>,
     },
 }
 
-/// Tasks of one `Accept` at most: more would make its answer larger than a message.
+/// The maximum number of tasks in one `Accept`. With more, the answer would not fit into a message.
 pub const ACCEPT_TASKS_MAX: usize = 5000;
 
-/// Bytes of one `Accept` at most, as [`crate::weight`] estimates them: well below the 4 MiB of a message.
+/// The maximum size of one `Accept` in bytes, as [`crate::weight`] estimates it. It is well below a message's limit of
+/// 4 MiB.
 pub const ACCEPT_BYTES_MAX: usize = 3 * 1024 * 1024;
 
-/// What came of a call.
+/// The master's answer to a call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
-    /// Of `Accept`: one verdict for each task, in order.
+    /// Answers `Accept` with one verdict for each task, in order.
     Verdicts(Vec<TaskVerdict>),
-    /// Of `Decline`: how many were still outstanding.
+    /// Answers `Decline` with the number of offers that were still outstanding.
     Declined(u32),
-    /// Of `Kill`: the tasks not known. Of `Reconcile`: all asked about.
+    /// Answers `Kill` for the tasks that the master does not know, or `Reconcile` for all tasks that it asks about.
     Answers {
-        /// As many as one message carries.
+        /// The answers that fit into one message.
         answers: Vec<Answer>,
-        /// Whether there are more of them.
+        /// Whether further answers did not fit.
         more: bool,
-        /// Of a question about all tasks: whether agents that may have further tasks are still expected.
+        /// For a query about all tasks, whether the master still waits for agents that may have further tasks.
         incomplete: bool,
     },
-    /// Of `SendMessage`, `ControlTask` and `ShutdownExecutor`: whether the agent was connected.
+    /// Answers `SendMessage`, `ControlTask` and `ShutdownExecutor`. The value says whether the agent was connected.
     Sent(bool),
-    /// Of `Explain`.
+    /// Answers `Explain`.
     Explanation(Explanation),
-    /// Of the rest.
+    /// Answers all other calls.
     Done,
 }
 
@@ -379,43 +382,43 @@ pub enum Refusal {
     /// The request itself is wrong.
     #[error("{field}: {message}")]
     Invalid {
-        /// The field.
+        /// The path of the invalid field.
         field: String,
         /// What is wrong and what would be right.
         message: String,
     },
-    /// The session is not the framework's present one.
+    /// The session is not the framework's current one.
     #[error("session {0} is not current; subscribe again")]
     StaleSession(SessionId),
     /// Another scheduler of the framework has taken over.
     #[error("{}", superseded(*.current, *.given))]
     Superseded {
-        /// The registered one.
+        /// The incarnation of the registered scheduler.
         current: u64,
-        /// The one that is refused.
+        /// The incarnation of the refused scheduler.
         given: u64,
     },
-    /// The framework's id is dead or was never given.
+    /// The framework was removed, or its id was never issued.
     #[error("framework {0} is not registered here: it was torn down, or its failover timeout passed")]
     FrameworkRemoved(FrameworkId),
-    /// The framework is of another cluster.
+    /// The framework belongs to another cluster.
     #[error("this is cluster {here}, but the framework belongs to cluster {theirs}")]
     WrongCluster {
-        /// This one.
+        /// The master's cluster.
         here: ClusterId,
-        /// The framework's.
+        /// The framework's cluster.
         theirs: ClusterId,
     },
-    /// No such thing.
+    /// The named object does not exist.
     #[error("{0}")]
     NotFound(String),
     /// The principal may not do this.
     #[error("{0}")]
     Unauthorized(String),
-    /// What is asked for is not free, or in use.
+    /// The requested resources are not free, or the object is in use.
     #[error("{0}")]
     Conflict(String),
-    /// Several things fit.
+    /// The name matches several objects.
     #[error("{0}")]
     Ambiguous(String),
 }
@@ -432,6 +435,6 @@ pub fn superseded(current: u64, given: u64) -> String {
     format!("a scheduler with incarnation {current} has taken over; this one has {given}")
 }
 
-// The name in 0.2.
+// This alias keeps the name of 0.2 working.
 #[doc(hidden)]
 pub use TaskPosition as TaskPlace;

@@ -2,19 +2,19 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
-/// The most bytes of one framework's state. A write of all of it fits into one request.
+/// The maximum size of one framework's state, in bytes. A write of the whole state fits into one request.
 pub const STATE_BYTES_MAX: u64 = 3 << 20;
 
-/// The most bytes of a key.
+/// The maximum length of a key, in bytes.
 pub const KEY_BYTES_MAX: usize = 256;
 
-/// The most bytes of a value. With a full part before it, it still fits into a message and an entry of the log.
+/// The maximum size of a value, in bytes. Even a full part plus such a value fits into a message and into a log entry.
 pub const VALUE_BYTES_MAX: usize = 512 << 10;
 
-/// A part ends when it has reached this size.
+/// [`Changes::into_parts`] starts a new part once the current one has this many bytes.
 const PART_BYTES: u64 = 128 << 10;
 
-/// What each entry counts beyond its key and value, so that the number of entries is bounded too.
+/// The bytes that each entry counts in addition to its key and value. This also bounds the number of entries.
 const ENTRY_BYTES: u64 = 32;
 
 /// How often the active scheduler of a named framework must make a call.
@@ -23,7 +23,7 @@ pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// A standby takes over from a scheduler that has made no call for this long.
 pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// New values by key. None removes the key.
+/// New values by key. `None` removes the key.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Changes(pub BTreeMap<String, Option<Arc<[u8]>>>);
 
@@ -39,7 +39,7 @@ fn size(key: &str, value: Option<&Arc<[u8]>>) -> u64 {
 }
 
 impl Changes {
-    /// The same changes in at least one part, each of which fits into a message.
+    /// Splits the changes into parts that each fit into a message. It always returns at least one part.
     #[must_use]
     pub fn into_parts(self) -> Vec<Self> {
         let mut parts = Vec::new();
@@ -57,7 +57,7 @@ impl Changes {
         parts
     }
 
-    /// Their size in a message, roughly.
+    /// The approximate size of the changes in a message, in bytes.
     #[must_use]
     pub fn weight(&self) -> usize {
         self.0.iter().map(|(key, value)| key.len() + value.as_ref().map_or(0, |value| value.len())).sum()

@@ -15,25 +15,25 @@ use crate::{
     task::{Command, DirectorySource, Discovery, ExecutorInfo},
 };
 
-/// Of anything, for what is not looked at: ids, numbers, tags.
+/// The bytes to add for the fields that are not measured, such as ids, numbers and tags.
 pub const BASE: usize = 64;
 
-/// What is put together in one message weighs so much at most; a single thing may weigh more. Messages stay below
-/// 1 MiB on the wire, weights being estimates.
+/// The maximum estimated size of a batch in one message. A single item may be larger. The limit leaves a margin for
+/// wrong estimates, so that messages stay below 1 MiB.
 pub const BATCH_MAX: usize = 512 * 1024;
 
-/// Of a range: two numbers.
+/// The estimated size of a range, which has two numbers.
 const RANGE: usize = 24;
 
-/// Of a resource, without its ranges or items.
+/// The estimated size of a resource, without its ranges or set items.
 const RESOURCE: usize = 2 * BASE;
 
-/// Of a total: a name and a number.
+/// The estimated size of one of an agent's totals, which has a name and a number.
 const TOTAL: usize = 32;
 
-/// Something that goes over the wire.
+/// A value whose encoded size can be estimated.
 pub trait Weigh {
-    /// Its bytes, about.
+    /// The approximate encoded size, in bytes.
     fn weight(&self) -> usize;
 }
 
@@ -87,7 +87,7 @@ impl Weigh for crate::demand::OfferDetails {
 
 impl Weigh for Offer {
     fn weight(&self) -> usize {
-        // The agent's totals have no reservations or volumes, for which most of a resource's weight stands.
+        // An agent's totals are smaller than other resources, because they have no reservations or volumes.
         let totals = self.agent_info.resources.weight() - (RESOURCE - TOTAL) * self.agent_info.resources.iter().len();
         4 * BASE + self.agent_info.weight() + totals + self.resources.weight()
     }
@@ -249,7 +249,7 @@ impl Weigh for Registration {
     }
 }
 
-/// The weight of texts, each with its tag and length.
+/// The estimated size of these texts, including the tag and length of each.
 fn texts<'a>(texts: impl IntoIterator<Item = &'a String>) -> usize {
     texts.into_iter().map(|text| text.len() + 2).sum()
 }
@@ -271,7 +271,7 @@ impl Weigh for Labels {
     }
 }
 
-/// Cuts a list into pieces that weigh `max` at most; a thing that weighs more is a piece of its own.
+/// Splits a list into batches with an estimated size of at most `max`. A larger item gets a batch of its own.
 pub fn batches<T: Weigh>(things: impl IntoIterator<Item = T>, max: usize) -> Vec<Vec<T>> {
     batches_by(things, max, Weigh::weight)
 }

@@ -1,4 +1,4 @@
-//! Adding, taking away and comparing bags of resources.
+//! Adds, subtracts and compares [`Resources`].
 
 use super::{
     Kind, Limits, Quantities, Ranges, Resource, ResourceName, Resources, Scalar, Value,
@@ -6,24 +6,24 @@ use super::{
 };
 use crate::Role;
 
-/// What was missing for a subtraction.
+/// The error for a subtraction of more resources than there are.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("needs {needed}, has {available}")]
 pub struct Insufficient {
-    /// Of which resource; a bag with the one resource asked for.
+    /// The requested amount of the first resource that is short.
     pub needed: Resources,
-    /// What there is of it.
+    /// The available amount of that resource, as text.
     pub available: String,
 }
 
 impl Resources {
-    /// The resource kinds in order.
+    /// Iterates over the resources, sorted by kind.
     #[inline]
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Resource> {
         self.0.iter()
     }
 
-    /// Whether there is nothing.
+    /// Whether there are no resources.
     #[must_use]
     #[inline]
     pub fn is_empty(&self) -> bool {
@@ -42,7 +42,7 @@ impl Resources {
         self.0.sums()
     }
 
-    /// How much there is under this name, over all reservations.
+    /// The total amount with this name, whether it is reserved or not.
     #[must_use]
     #[inline]
     pub fn scalar(&self, name: &ResourceName) -> Scalar {
@@ -56,7 +56,7 @@ impl Resources {
             .sum()
     }
 
-    /// The ports, over all reservations.
+    /// All ports, whether they are reserved or not.
     #[must_use]
     pub fn ports(&self) -> Ranges {
         self.0.iter().filter(|resource| resource.kind.name == ResourceName::Ports).fold(
@@ -85,13 +85,14 @@ impl Resources {
         Self(self.0.iter().filter(|resource| resource.kind.usable_by(role)).cloned().collect())
     }
 
-    /// The part that is for everybody.
+    /// The part that is not reserved for any role.
     #[must_use]
     pub fn unreserved(&self) -> Self {
         Self(self.0.iter().filter(|resource| resource.kind.reservation.is_none()).cloned().collect())
     }
 
-    /// The same as the agent itself has it: what is reserved at run time is the master's affair.
+    /// The resources as the agent has registered them. This strips volumes and the reservations that were made at run
+    /// time, which only the master tracks.
     #[must_use]
     pub fn as_registered(&self) -> Self {
         let own = |kind: &Kind| {
@@ -106,13 +107,13 @@ impl Resources {
             .collect()
     }
 
-    /// The part of this that is also in `other`.
+    /// The resources that are in both `self` and `other`.
     #[must_use]
     pub fn common(&self, other: &Self) -> Self {
         self.minus(&self.minus(other))
     }
 
-    /// Adds one resource. A set or ranges that are there already stay as they are.
+    /// Adds one resource. Set items and range numbers that are already present count only once.
     pub fn add_resource(&mut self, resource: Resource) {
         if resource.value.is_empty() {
             return;
@@ -141,7 +142,7 @@ impl Resources {
         });
     }
 
-    /// Whether all of `other` is here.
+    /// Whether these resources include all of `other`.
     #[must_use]
     pub fn contains(&self, other: &Self) -> bool {
         self.0.is_copy_of(&other.0) || other.0.iter().all(|resource| self.contains_resource(resource))
@@ -151,10 +152,10 @@ impl Resources {
         position(&self.0, resource).is_ok_and(|index| contains_value(&self.0[index].value, &resource.value))
     }
 
-    /// Takes all of `other` away.
+    /// Subtracts all of `other`.
     ///
     /// # Errors
-    /// The first resource of which there is too little; nothing is changed then.
+    /// Names the first resource that is short. In that case, nothing is subtracted.
     pub fn subtract(&mut self, other: &Self) -> Result<(), Insufficient> {
         if let Some(missing) = other.0.iter().find(|resource| !self.contains_resource(resource)) {
             return Err(self.insufficient(missing));
@@ -163,7 +164,7 @@ impl Resources {
         Ok(())
     }
 
-    /// Takes out what there is of one resource, up to `wanted`.
+    /// Removes as much of `wanted` as is available, and returns the removed part.
     pub fn take(&mut self, wanted: &Resource) -> Option<Resource> {
         let index = position(&self.0, wanted).ok()?;
         let value = common_value(&self.0[index].value, &wanted.value);
@@ -171,7 +172,7 @@ impl Resources {
         Some(Resource { kind: wanted.kind.clone(), value }).filter(|taken| !taken.value.is_empty())
     }
 
-    /// The part of this that is not in `other`, where `other` may hold more.
+    /// The resources that are not in `other`. It is no error if `other` has more.
     #[must_use]
     pub fn minus(&self, other: &Self) -> Self {
         if self.0.is_copy_of(&other.0) {
@@ -182,7 +183,7 @@ impl Resources {
         left
     }
 
-    /// Takes away as much of `other` as there is.
+    /// Subtracts as much of `other` as is available.
     pub fn saturating_subtract(&mut self, other: &Self) {
         if self.0.is_copy_of(&other.0) {
             *self = Self::default();
@@ -197,7 +198,8 @@ impl Resources {
         }
     }
 
-    /// The same resources with every scalar of an unreserved kind cut to what `limits` leave of its name.
+    /// Returns a copy in which the unreserved scalars of each name add up to at most their limit. Reserved resources
+    /// stay unchanged.
     #[must_use]
     pub fn shrunk_to(&self, limits: &Limits) -> Self {
         if limits.iter().all(|(name, bound)| self.scalar(name) <= *bound) {
@@ -242,7 +244,7 @@ impl FromIterator<Resource> for Resources {
     }
 }
 
-/// Where the list has the resource's kind, or where that belongs.
+/// Returns the index of the resource's kind in the list, or else the index at which to insert it.
 fn position(list: &[Resource], resource: &Resource) -> Result<usize, usize> {
     list.binary_search_by(|mine| {
         mine.kind.cmp(&resource.kind).then_with(|| discriminant(&mine.value).cmp(&discriminant(&resource.value)))
@@ -273,7 +275,7 @@ fn add_value(mine: &mut Value, other: &Value) {
     }
 }
 
-/// The same without copying the items of a set.
+/// Like [`add_value`], but it moves the items of a set instead of copying them.
 fn add_owned_value(mine: &mut Value, other: Value) {
     match (mine, other) {
         (Value::Set(mine), Value::Set(other)) => mine.extend(other),

@@ -1,9 +1,9 @@
-//! Upper bounds by name; unlike a sum, a bound of zero means something.
+//! Upper bounds on resources, by name. Unlike [`Quantities`], they tell zero apart from a missing entry.
 
 use super::{Quantities, ResourceName, Scalar};
 use std::fmt;
 
-/// The most there may be of some names. Sorted, each name once; other names have no bound.
+/// The maximum amounts of some resources. The list is sorted, and has each name once. Other names are unlimited.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Limits(Vec<(ResourceName, Scalar)>);
 
@@ -25,12 +25,12 @@ impl Limits {
         self.position(name).ok().map(|index| self.0[index].1)
     }
 
-    /// The bound of this name, to be changed.
+    /// The bound of this name, as a mutable reference.
     pub fn get_mut(&mut self, name: &ResourceName) -> Option<&mut Scalar> {
         self.position(name).ok().map(|index| &mut self.0[index].1)
     }
 
-    /// Bounds this name, by the lower of its old and its new bound.
+    /// Sets the bound of this name, unless it already has a lower one.
     pub fn tighten(&mut self, name: &ResourceName, bound: Scalar) {
         match self.position(name) {
             Ok(index) => self.0[index].1 = self.0[index].1.min(bound),
@@ -38,7 +38,7 @@ impl Limits {
         }
     }
 
-    /// Whether these amounts keep the bounds.
+    /// Whether these amounts are within the bounds.
     #[must_use]
     pub fn admit(&self, amounts: &Quantities) -> bool {
         self.0.iter().all(|(name, bound)| amounts.get(name) <= *bound)

@@ -1,6 +1,6 @@
-//! Resources: what agents have, offers show and tasks use.
+//! The resources that agents have, offers contain and tasks use.
 //!
-//! Amounts are exact: scalars are fixed point with three decimals, and no operation loses or makes any.
+//! Amounts are exact. Scalars are fixed-point numbers with three decimals, so sums have no rounding errors.
 
 mod algebra;
 mod limits;
@@ -23,66 +23,67 @@ pub use text::{InvalidText, parse_attributes};
 use crate::{ReservationId, Role, VolumeId};
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
-/// What kind of thing a resource is. The usual ones need no memory of their own.
+/// The name of a resource. The predefined names need no allocation.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ResourceName {
     /// Processors.
     Cpus,
-    /// Memory, MiB.
+    /// Memory, in MiB.
     Mem,
-    /// Disk, MiB.
+    /// Disk space, in MiB.
     Disk,
     /// Graphics processors.
     Gpus,
     /// TCP and UDP ports.
     Ports,
-    /// Any other.
+    /// A resource that the operator has defined.
     Custom(Arc<str>),
 }
 
-/// How much of a resource.
+/// The amount of a resource.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Value {
     /// An amount.
     Scalar(Scalar),
     /// Numbers, such as ports.
     Ranges(Ranges),
-    /// Named things.
+    /// A set of named items.
     Set(BTreeSet<String>),
 }
 
 /// Resources set aside for a role and the roles below it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Reservation {
-    /// For whom.
+    /// The role that may use the resources.
     pub role: Role,
-    /// Which, if it was made at run time; none: the agent's flags made it.
+    /// The id of a reservation that was made at run time. A reservation from the agent's flags has no id.
     pub id: Option<ReservationId>,
 }
 
-/// Everything that tells one resource from another except how much of it there is.
+/// All properties of a resource except its amount.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Kind {
-    /// What.
+    /// The resource's name, such as `cpus`.
     pub name: ResourceName,
-    /// For whom; none: for everybody.
+    /// The resource's reservation. Without one, every role may use the resource.
     pub reservation: Option<Box<Reservation>>,
-    /// The id of the persistent volume that this disk is.
+    /// The id of the persistent volume, if the resource is the disk space of one.
     pub volume: Option<VolumeId>,
-    /// Whether it may be taken back at any time.
+    /// Whether the resource may be taken back at any time.
     pub revocable: bool,
 }
 
 /// One resource.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Resource {
-    /// Which.
+    /// The resource's name, reservation and other properties.
     pub kind: Kind,
-    /// How much.
+    /// The resource's amount.
     pub value: Value,
 }
 
-/// A bag of resources in canonical form: sorted by kind, each kind once, nothing empty. Equal bags compare equal.
+/// A collection of resources. It is sorted by kind, has each kind once, and has no empty entries, so that equal
+/// collections compare equal.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Resources(shared::Shared);
 
@@ -100,7 +101,7 @@ impl ResourceName {
         }
     }
 
-    /// Its name as text.
+    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         match self {
@@ -113,7 +114,8 @@ impl ResourceName {
         }
     }
 
-    /// The usual resource that this custom one was probably meant to be: `cpus` for `cpu`, `mem` for `Memory`.
+    /// The predefined name of which this custom name is probably a misspelling, such as `cpus` for `cpu`, or `mem` for
+    /// `Memory`.
     #[must_use]
     pub fn probably_meant(&self) -> Option<Self> {
         let Self::Custom(name) = self else { return None };
@@ -135,7 +137,7 @@ impl fmt::Display for ResourceName {
 }
 
 impl Value {
-    /// Whether there is nothing of it.
+    /// Whether the amount is zero or empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         match self {
@@ -147,20 +149,21 @@ impl Value {
 }
 
 impl Kind {
-    /// The plain kind: for everybody, no volume, not revocable.
+    /// The kind with this name that is unreserved, is not a volume, and is not revocable.
     #[must_use]
     pub fn plain(name: ResourceName) -> Self {
         Self { name, reservation: None, volume: None, revocable: false }
     }
 
-    /// The kind as which the agent itself has it: what is reserved at run time is the master's affair.
+    /// The kind as the agent has registered it. This strips a volume, and a reservation that was made at run time,
+    /// which only the master tracks.
     #[must_use]
     pub fn as_registered(&self) -> Self {
         let reservation = self.reservation.clone().filter(|reservation| reservation.id.is_none());
         Self { reservation, volume: None, ..self.clone() }
     }
 
-    /// Whether a framework of this role may use it.
+    /// Whether a framework with this role may use resources of this kind.
     #[must_use]
     pub fn usable_by(&self, role: &Role) -> bool {
         self.reservation.as_ref().is_none_or(|reservation| role.is_within(&reservation.role))
@@ -168,7 +171,7 @@ impl Kind {
 }
 
 impl Resource {
-    /// An amount for everybody.
+    /// Creates an unreserved scalar resource.
     #[must_use]
     pub fn scalar(name: ResourceName, amount: Scalar) -> Self {
         Self { kind: Kind::plain(name), value: Value::Scalar(amount) }

@@ -3,12 +3,13 @@
 use super::{Resource, ResourceName, Resources, Scalar, Value, sums::place};
 use std::{fmt, sync::Arc};
 
-/// Amounts by name, whatever they are reserved for. Sorted, each name once, no zeroes.
+/// Amounts by resource name, regardless of reservations. Iteration is sorted by name, and skips zero amounts.
 #[derive(PartialEq, Eq, Hash)]
 pub struct Quantities {
-    /// Every offer changes many sums, so the usual names have fixed places, even if their amount is zero.
+    /// The amounts of cpus, mem, disk and gpus. They have fixed slots even if they are zero, because every offer
+    /// changes many sums.
     usual: [(ResourceName, Scalar); 4],
-    /// The other names, sorted and without zeroes. None instead of an empty list.
+    /// The amounts of all other names, sorted and without zeroes. An empty list is stored as `None`.
     others: Option<Arc<Vec<(ResourceName, Scalar)>>>,
 }
 
@@ -28,7 +29,7 @@ impl Quantities {
         self.usual.iter().filter(|(_, amount)| *amount != Scalar::ZERO).chain(self.others())
     }
 
-    /// Whether there are none.
+    /// Whether all amounts are zero.
     #[must_use]
     #[inline]
     pub const fn is_empty(&self) -> bool {
@@ -36,7 +37,7 @@ impl Quantities {
         cpus.1.milli() | mem.1.milli() | disk.1.milli() | gpus.1.milli() == 0 && self.others.is_none()
     }
 
-    /// How much there is of this.
+    /// The amount with this name, or zero.
     #[must_use]
     #[inline]
     pub fn get(&self, name: &ResourceName) -> Scalar {
@@ -46,7 +47,7 @@ impl Quantities {
         }
     }
 
-    /// Sets how much there is of this.
+    /// Sets the amount with this name.
     pub fn set(&mut self, name: &ResourceName, amount: Scalar) {
         self.change(name, |_| amount);
     }
@@ -65,25 +66,26 @@ impl Quantities {
         self.combine(resources, |_| true, |mine, amount| mine + amount);
     }
 
-    /// Takes the scalars of `resources` away, down to zero.
+    /// Subtracts the scalars of `resources`, stopping at zero.
     #[inline]
     pub fn subtract(&mut self, resources: &Resources) {
         self.combine(resources, |_| true, Scalar::saturating_sub);
     }
 
-    /// Adds the scalars of `resources` that are for everybody.
+    /// Adds the unreserved scalars of `resources`.
     #[inline]
     pub fn add_unreserved(&mut self, resources: &Resources) {
         self.combine(resources, is_unreserved, |mine, amount| mine + amount);
     }
 
-    /// Takes the scalars of `resources` that are for everybody away, down to zero.
+    /// Subtracts the unreserved scalars of `resources`, stopping at zero.
     #[inline]
     pub fn subtract_unreserved(&mut self, resources: &Resources) {
         self.combine(resources, is_unreserved, Scalar::saturating_sub);
     }
 
-    /// Combines each amount with the scalars of its name that count. Unreserved ones must count.
+    /// Combines each amount with the scalars of the same name that `counts` accepts. `counts` must accept every
+    /// unreserved resource, because the fast path does not call it.
     #[inline]
     fn combine(
         &mut self,
@@ -109,7 +111,7 @@ impl Quantities {
         other.iter().for_each(|(name, amount)| self.change(name, |mine| mine + *amount));
     }
 
-    /// What is left of each when `other` is taken away, down to zero.
+    /// Returns these amounts minus `other`, stopping at zero.
     #[must_use]
     pub fn minus(&self, other: &Self) -> Self {
         let mut left = self.clone();
@@ -125,7 +127,7 @@ impl Quantities {
         sum
     }
 
-    /// Each amount so many times, up to the largest amount that there can be.
+    /// Multiplies each amount by `count`, up to [`Scalar::MAX`].
     #[must_use]
     pub fn times(&self, count: u32) -> Self {
         let times = |amount: Scalar| amount.milli().saturating_mul(count.into());
@@ -174,7 +176,7 @@ impl Default for Quantities {
 }
 
 impl Clone for Quantities {
-    /// Unlike the derived function, this does not have to look at the usual names.
+    /// This is faster than a derived `clone`, because it does not have to clone the predefined names.
     #[inline]
     fn clone(&self) -> Self {
         Self::new(self.usual.each_ref().map(|(_, amount)| *amount), self.others.clone())

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Numbers as inclusive ranges: sorted, disjoint, never touching each other.
+/// A set of numbers as inclusive ranges. The ranges are sorted, and neither overlap nor touch each other.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ranges(Vec<(u64, u64)>);
 
@@ -25,7 +25,7 @@ impl Ranges {
         Ok(Self::merged(ranges))
     }
 
-    /// The one number.
+    /// The set with only this number.
     #[must_use]
     pub fn single(number: u64) -> Self {
         Self(vec![(number, number)])
@@ -42,13 +42,13 @@ impl Ranges {
         Self(merged)
     }
 
-    /// Whether there is no number.
+    /// Whether the set is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// How many numbers.
+    /// How many numbers the set has.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.0.iter().fold(0, |sum, (start, end)| sum.saturating_add((end - start).saturating_add(1)))
@@ -64,7 +64,7 @@ impl Ranges {
         self.0.iter().flat_map(|(start, end)| *start..=*end)
     }
 
-    /// Whether all of `other` is here.
+    /// Whether the set includes all numbers of `other`.
     #[must_use]
     pub fn contains(&self, other: &Self) -> bool {
         let mut mine = self.0.iter();
@@ -77,7 +77,7 @@ impl Ranges {
         })
     }
 
-    /// The numbers of both.
+    /// The numbers that are in either set.
     #[must_use]
     pub fn union(&self, other: &Self) -> Self {
         let mut all = Vec::with_capacity(self.0.len() + other.0.len());
@@ -99,7 +99,7 @@ impl Ranges {
         Self::merged(all)
     }
 
-    /// The numbers of this that are not in `other`.
+    /// The numbers of this set that are not in `other`.
     #[must_use]
     pub fn difference(&self, other: &Self) -> Self {
         let mut left = Vec::with_capacity(self.0.len() + other.0.len());

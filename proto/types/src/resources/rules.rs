@@ -1,15 +1,15 @@
-//! What names and values of resources may be, whichever way they come in.
+//! The rules for the names and values of resources. They apply to the text form and to the protocol.
 
 use super::{Ranges, ResourceName, Resources, Scalar, Value};
 use crate::ids::{InvalidId, validate_id};
 
-/// Why a text is no name of a resource.
+/// Why a text is not a valid resource name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidName {
-    /// It breaks a rule that holds for ids too.
+    /// The name breaks a rule that also holds for ids.
     #[error(transparent)]
     Id(#[from] InvalidId),
-    /// It has a character that the text form of resources uses.
+    /// The name has a character that the text form of resources uses.
     #[error("contains {0:?}; brackets, ';', ':' and spaces are not allowed")]
     Character(char),
 }
@@ -17,7 +17,7 @@ pub enum InvalidName {
 /// Checks the name of a resource.
 ///
 /// # Errors
-/// The rule that it breaks.
+/// The first rule that the name breaks.
 pub fn validate_name(text: &str) -> Result<(), InvalidName> {
     validate_id(text)?;
     match text.chars().find(|c| matches!(c, '(' | ')' | '[' | ']' | '{' | '}' | ';' | ':') || c.is_whitespace()) {
@@ -26,7 +26,8 @@ pub fn validate_name(text: &str) -> Result<(), InvalidName> {
     }
 }
 
-/// Whether a text may be an item of a set: neither empty, nor with what the text form of sets uses.
+/// Whether a text may be an item of a set. It must not be empty, have spaces at its ends, or contain control characters
+/// or the delimiters of the text form.
 #[must_use]
 pub fn is_item(text: &str) -> bool {
     !text.is_empty()
@@ -35,7 +36,7 @@ pub fn is_item(text: &str) -> bool {
 }
 
 impl Ranges {
-    /// The first range that is not of ports, which are 1 to 65535.
+    /// The first range that reaches outside the valid ports, 1 to 65535.
     #[must_use]
     pub fn beyond_ports(&self) -> Option<(u64, u64)> {
         self.iter().find(|(start, end)| *start == 0 || *end > u64::from(u16::MAX))
@@ -71,7 +72,8 @@ impl Resources {
         })
     }
 
-    /// The first name of which there is more than [`Scalar::MAX`] in one kind, as sums of what came in may be.
+    /// The name of the first resource whose amount exceeds [`Scalar::MAX`]. That can happen when valid inputs are added
+    /// up.
     #[must_use]
     pub fn beyond_max(&self) -> Option<&super::ResourceName> {
         self.iter()

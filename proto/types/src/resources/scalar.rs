@@ -11,24 +11,25 @@ use std::{
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Scalar(u64);
 
-/// Why a text is no amount.
+/// The error for a text that is not a valid amount.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not an amount; write a non-negative number with at most three decimals, such as 2 or 0.5")]
 pub struct InvalidScalar(pub String);
 
 impl Scalar {
-    /// Nothing.
+    /// The amount zero.
     pub const ZERO: Self = Self(0);
-    /// The largest amount of one thing: sums of 65,535 such still fit, so that no sum over a cluster loses anything.
+    /// The largest amount of one resource. The sum of 65,535 such amounts still fits, so sums over a cluster do not
+    /// overflow.
     pub const MAX: Self = Self(1 << 48);
 
-    /// An amount of so many thousandths, cut to [`Scalar::MAX`].
+    /// Creates an amount from thousandths, capped at [`Scalar::MAX`].
     #[must_use]
     pub const fn from_milli(milli: u64) -> Self {
         if milli > Self::MAX.0 { Self::MAX } else { Self(milli) }
     }
 
-    /// An amount of so many whole units, cut to [`Scalar::MAX`].
+    /// Creates an amount from whole units, capped at [`Scalar::MAX`].
     #[must_use]
     pub const fn from_units(units: u64) -> Self {
         Self::from_milli(units.saturating_mul(1000))
@@ -41,19 +42,19 @@ impl Scalar {
         self.0
     }
 
-    /// The amount as a float, for ratios and metrics; never for accounts.
+    /// The amount as a float, for ratios and metrics. Never use it for accounting, because it is not exact.
     #[must_use]
     pub fn as_f64(self) -> f64 {
         self.0 as f64 / 1000.0
     }
 
-    /// The difference, if there is so much.
+    /// The difference, or `None` if `other` is larger.
     #[must_use]
     pub fn checked_sub(self, other: Self) -> Option<Self> {
         self.0.checked_sub(other.0).map(Self)
     }
 
-    /// The difference, or nothing.
+    /// The difference, or zero if `other` is larger.
     #[must_use]
     #[inline]
     pub fn saturating_sub(self, other: Self) -> Self {

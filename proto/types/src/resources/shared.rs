@@ -1,4 +1,4 @@
-//! The list inside a bag of resources. Copies share it until one of them changes.
+//! The list inside [`super::Resources`]. Copies share it until one of them changes.
 
 use super::{Resource, sums::Sums};
 use std::{
@@ -8,11 +8,12 @@ use std::{
     sync::Arc,
 };
 
-/// A list that is copied on write. The same bag is often in an agent's account, an offer, an event and a filter.
+/// A list that is copied on write. The same resources are often in an agent's accounting, an offer, an event and a
+/// filter.
 #[derive(Clone, Default)]
 pub(super) struct Shared(Option<Arc<List>>);
 
-/// Never empty.
+/// The content of a [`Shared`] list that is not empty.
 #[derive(Clone, Default)]
 struct List {
     resources: Vec<Resource>,

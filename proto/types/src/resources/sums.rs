@@ -1,18 +1,18 @@
-//! The sums of a bag that has only the usual resources. Every offer and task changes many accounts, which then don't
-//! have to read the bag's list.
+//! Cached sums for resources that are all predefined and unreserved. Every offer and task changes many totals, and
+//! these sums save a pass over the list for each.
 
 use super::{Resource, ResourceName, Scalar, Value};
 
-/// Describes a bag of cpus, memory, disk, GPUs and ports in which nothing is reserved.
+/// The sums of a list that has only unreserved cpus, memory, disk, GPUs and ports.
 #[derive(Clone, Copy)]
 pub(crate) struct Sums {
-    /// By [`place`].
+    /// The scalar amounts, indexed by [`place`].
     pub(super) amounts: [Scalar; 4],
     /// How many ranges the ports have.
     pub(crate) ranges: usize,
 }
 
-/// The place of a name among the usual amounts.
+/// The index of a predefined scalar name in the arrays of amounts.
 #[inline]
 pub(super) fn place(name: &ResourceName) -> Option<usize> {
     match name {
@@ -27,7 +27,8 @@ pub(super) fn place(name: &ResourceName) -> Option<usize> {
 impl Sums {
     pub(super) const EMPTY: Self = Self { amounts: [Scalar::ZERO; 4], ranges: 0 };
 
-    /// None if there is any other resource. It stops at the first one, so a long list costs no more than a short one.
+    /// Computes the sums, or returns `None` at the first reserved or custom resource. A long list therefore costs no
+    /// more than a short one.
     pub(super) fn of(resources: &[Resource]) -> Option<Self> {
         let mut sums = Self::EMPTY;
         for Resource { kind, value } in resources {

@@ -6,47 +6,47 @@ use super::{
 use crate::{Attribute, Attributes, Role, attributes::AttributeValue, ids::InvalidRole};
 use std::{fmt, str::FromStr};
 
-/// Why a text is no bag of resources or attributes.
+/// Why a text is not a valid list of resources or attributes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidText {
-    /// A part without a colon, or with a bad name.
+    /// A part does not have the form `name:value` or `name(role):value`.
     #[error("{0:?} is not of the form name:value or name(role):value")]
     Shape(String),
-    /// A value that does not read.
+    /// A value is not a number, a list of ranges or a set.
     #[error(
         "{name}: {value:?} is neither a number such as 0.5, nor ranges such as [1-5,8-9], nor a set such as {{a,b}}"
     )]
     Value {
-        /// Of what.
+        /// The resource's name.
         name: String,
-        /// The text.
+        /// The invalid value.
         value: String,
     },
-    /// A predefined resource with a value of another kind.
+    /// A predefined resource has the wrong type of value.
     #[error("{name} must be {expected}, not {value:?}")]
     Predefined {
-        /// Of what.
+        /// The resource's name.
         name: String,
-        /// What it must be.
+        /// A description of the valid values.
         expected: &'static str,
-        /// The text.
+        /// The invalid value.
         value: String,
     },
-    /// More than can be accounted for.
+    /// The amounts of a resource add up to more than [`Scalar::MAX`].
     #[error("{name} adds up to more than {most}", most = Scalar::MAX)]
     TooMuch {
-        /// Of what.
+        /// The resource's name.
         name: String,
     },
-    /// A name that is none.
+    /// A resource's name is invalid.
     #[error("{name:?} is not a valid resource name: it {why}")]
     Name {
-        /// The text.
+        /// The invalid name.
         name: String,
-        /// What is wrong.
+        /// The rule that the name breaks.
         why: InvalidName,
     },
-    /// A role that is none.
+    /// A role is invalid.
     #[error(transparent)]
     Role(#[from] InvalidRole),
 }
@@ -63,10 +63,10 @@ impl FromStr for Resources {
     }
 }
 
-/// Reads attributes: as resources, but whatever is no number and no ranges is text.
+/// Reads attributes. They are written like resources, but any value that is not a number or ranges counts as text.
 ///
 /// # Errors
-/// The part that does not read.
+/// Names the first part that lacks a name or a value.
 pub fn parse_attributes(text: &str) -> Result<Attributes, InvalidText> {
     let attributes = parts(text).map(|part| {
         let (name, value) = part.split_once(':').ok_or_else(|| InvalidText::Shape(part.to_owned()))?;
@@ -109,10 +109,10 @@ fn parse_resource(part: &str) -> Result<Resource, InvalidText> {
     Ok(Resource { kind, value: parsed })
 }
 
-/// Checks that a predefined resource has a value of its kind.
+/// Checks that a predefined resource has the right type of value.
 ///
 /// # Errors
-/// What it must be.
+/// Describes the values that are valid.
 fn check_predefined(name: &ResourceName, parsed: &Value, text: &str) -> Result<(), InvalidText> {
     let expected = match (name, parsed) {
         (ResourceName::Ports, Value::Ranges(ports)) if ports.beyond_ports().is_none() => return Ok(()),

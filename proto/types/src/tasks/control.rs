@@ -3,20 +3,20 @@
 use crate::{KillPolicy, TaskId};
 use std::time::Duration;
 
-/// The whole wanted state of a task of the built-in executor.
+/// The complete state that a task of the built-in executor should have.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskControl {
     /// The task.
     pub task: TaskId,
-    /// Messages may be lost, repeated or late, so the highest number wins.
+    /// The control's number. Messages may be lost, repeated or late, so the highest number wins.
     pub number: u32,
-    /// Seconds from its start until it is killed. This replaces the limit of its launch. None: no limit.
+    /// The task's time limit in seconds from its start, or `None` for unlimited. It replaces the limit of the launch.
     pub time_limit_seconds: Option<u64>,
-    /// Whether its processes are stopped.
+    /// Whether the task's processes are suspended.
     pub is_suspended: bool,
-    /// None: it keeps its resources.
+    /// How to preempt the task, or `None` if it may keep running.
     pub preemption: Option<PreemptionSignal>,
-    /// Whether the agent drops the successors that still wait behind it.
+    /// Whether the agent drops the successors that still wait behind the task.
     pub drops_successors: bool,
 }
 
@@ -30,7 +30,7 @@ pub struct PreemptionSignal {
 }
 
 impl TaskControl {
-    /// The file in a task's sandbox with the text of the latest one.
+    /// The file in a task's sandbox that has the text of the latest control.
     pub const FILE: &str = ".proffer-control";
 }
 
@@ -38,7 +38,7 @@ impl PreemptionSignal {
     /// The number of SIGTERM.
     pub const TERM: i32 = 15;
 
-    /// The kill that goes with it. After another signal than SIGTERM, the usual kill follows the grace period.
+    /// The kill policy for this preemption. If the signal is not SIGTERM, a normal kill follows after the grace period.
     #[must_use]
     pub const fn kill_policy(self) -> KillPolicy {
         let grace = Some(Duration::from_secs(self.grace_seconds));

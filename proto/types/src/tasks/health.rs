@@ -2,54 +2,55 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-/// How a task's health is found out, and what follows.
+/// How the executor checks a task's health, and when it kills an unhealthy task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HealthCheck {
-    /// What is asked.
+    /// The test that each check runs.
     pub probe: Probe,
-    /// From the task's start to the first probe. Mesos: 15 s.
+    /// The time from the task's start to the first probe. Mesos's default is 15 s.
     pub delay: Duration,
-    /// Between the starts of probes. Mesos: 10 s.
+    /// The time between the starts of two probes. Mesos's default is 10 s.
     pub interval: Duration,
-    /// How long a probe may take; zero: for ever. Mesos: 20 s.
+    /// How long a probe may take, or zero for no timeout. Mesos's default is 20 s.
     pub timeout: Duration,
-    /// From the task's start, while failures do not count unless it was healthy before. Mesos: 10 s.
+    /// Failures do not count for this long after the task's start, unless the task has already been healthy. Mesos's
+    /// default is 10 s.
     pub grace_period: Duration,
-    /// So many failures in a row and the task is killed; 0: never, its health is only reported. Mesos: 3.
+    /// The task is killed after this many failures in a row. With 0, its health is only reported. Mesos's default is 3.
     pub consecutive_failures: u32,
 }
 
-/// What is asked.
+/// The test that a health check runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Probe {
-    /// An HTTP GET on this machine; 200 to 399 is healthy.
+    /// Sends an HTTP GET to the task. A status from 200 to 399 means healthy.
     Http {
-        /// `http` or `https`; certificates are not checked.
+        /// The scheme, `http` or `https`. Certificates are not checked.
         scheme: String,
-        /// On 127.0.0.1, or the container's address.
+        /// The port on 127.0.0.1, or on the container's address.
         port: u16,
-        /// From its slash on.
+        /// The path, including its leading slash.
         path: String,
     },
-    /// Whether a TCP connection opens.
+    /// Checks that a TCP connection can be opened.
     Tcp {
-        /// On 127.0.0.1, or the container's address.
+        /// The port on 127.0.0.1, or on the container's address.
         port: u16,
     },
-    /// Whether a command in the task's sandbox or container exits with 0.
+    /// Checks that a command exits with 0 in the task's sandbox or container.
     Command {
-        /// The command, by the shell if it has no arguments.
+        /// The program and its arguments, or a shell line.
         command: Vec<String>,
         /// Whether the first element is a line for `/bin/sh -c`.
         shell: bool,
-        /// Added to the task's environment.
+        /// Variables that are added to the task's environment.
         environment: BTreeMap<String, String>,
     },
-    /// The gRPC health protocol.
+    /// Calls the task with the gRPC health protocol.
     Grpc {
-        /// On 127.0.0.1, or the container's address.
+        /// The port on 127.0.0.1, or on the container's address.
         port: u16,
-        /// Which service is asked for; empty: the server as a whole.
+        /// The service to ask about. An empty name means the server as a whole.
         service: String,
     },
 }

@@ -10,18 +10,18 @@ const LABEL: &str = "proffer.resolved_image";
 pub struct ResolvedImage {
     /// The engine's id of the image.
     pub id: String,
-    /// Its digest in the tag's repository. None: it did not come from that repository.
+    /// The image's digest in the tag's repository, or `None` if the image did not come from there.
     pub digest: Option<String>,
-    /// A hash of its layers and settings, which every kind of image store agrees on. None: unknown.
+    /// A hash of the image's layers and settings, if it is known. It is the same in every kind of image store.
     pub content: Option<String>,
-    /// Its `USER`, which is `root` if it names none. None: unknown.
+    /// The image's `USER`, if it is known. It is `root` for an image that names no user.
     pub user: Option<String>,
-    /// The paths that it declares with `VOLUME`.
+    /// The paths that the image declares with `VOLUME`.
     pub volumes: Vec<String>,
 }
 
 impl ResolvedImage {
-    /// The most paths in [`Self::volumes`].
+    /// The maximum number of paths in [`Self::volumes`].
     pub const VOLUMES_MAX: usize = 16;
 
     /// Whether a user or a path is short and plain enough to be reported.
@@ -30,14 +30,15 @@ impl ResolvedImage {
         (1..=255).contains(&text.len()) && !text.chars().any(char::is_control)
     }
 
-    /// Whether both are one image. One image has different ids on different platforms and image stores.
+    /// Whether both describe the same image. Ids alone do not decide that, because they differ between platforms and
+    /// image stores.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         let agree = |one: &Option<String>, other: &Option<String>| one.is_some() && one == other;
         self.id == other.id || agree(&self.digest, &other.digest) || agree(&self.content, &other.content)
     }
 
-    /// Only what [`Self::is_same`] compares.
+    /// Returns a copy with only the fields that [`Self::is_same`] compares.
     #[must_use]
     pub fn identity(&self) -> Self {
         Self { id: self.id.clone(), digest: self.digest.clone(), content: self.content.clone(), ..Self::default() }

@@ -11,7 +11,8 @@ pub const PRIVATE_IPC: &str = "PROFFER_PRIVATE_IPC";
 pub struct PrivateIpc {
     /// The size of `/dev/shm` in MiB.
     pub shm_size: u32,
-    /// Tasks of one framework and agent share the namespace if they use the same name. None: the task shares nothing.
+    /// Tasks of one framework on one agent share the namespace if they use the same name. A task without a name has its
+    /// own.
     pub name: Option<String>,
 }
 
@@ -49,7 +50,7 @@ impl fmt::Display for PrivateIpc {
 }
 
 impl TaskInfo {
-    /// The private IPC namespace that the task requests. None: it requests none.
+    /// The private IPC namespace that the task requests, if any.
     ///
     /// # Errors
     /// The task has a malformed [`PRIVATE_IPC`].

@@ -2,32 +2,32 @@
 
 use std::time::Duration;
 
-/// How long a task gets to end. What a kill leaves open is what the task says, and what the task leaves open is up to its
-/// agent.
+/// How long a task gets to stop. If a kill leaves a field unset, the task's own policy applies, and then the agent's
+/// default.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KillPolicy {
-    /// From the kill until the task is asked to end. It is KILLING and serves on, so that load balancers can take it out of
-    /// use. Nobody says: no time.
+    /// The time between the kill and SIGTERM. The task is KILLING but keeps serving, so that load balancers can take it
+    /// out of use. The default is zero.
     pub drain: Option<Duration>,
-    /// From then until it is ended hard. Nobody says: the agent's (5 s).
+    /// The time between SIGTERM and SIGKILL. The default is the agent's `--kill-grace`, usually 5 s.
     pub grace: Option<Duration>,
 }
 
 impl KillPolicy {
-    /// Nobody has to take the task out of use, or nobody has to any longer.
+    /// Skips the drain, and sends SIGTERM at once.
     pub const UNDRAINED: Self = Self { drain: Some(Duration::ZERO), grace: None };
 
-    /// The task is ended hard at once.
+    /// Sends SIGKILL at once.
     pub const HARD: Self = Self { drain: Some(Duration::ZERO), grace: Some(Duration::ZERO) };
 
-    /// This, and where it leaves something open what the other says.
+    /// Fills the unset fields of this policy from `other`.
     #[must_use]
     pub fn or(self, other: Self) -> Self {
         Self { drain: self.drain.or(other.drain), grace: self.grace.or(other.grace) }
     }
 
-    /// Both, asked for one after the other: a task can only be given less time than before. So a kill that is merely
-    /// repeated changes nothing.
+    /// Combines the policies of two kills of the same task by taking the shorter times. A repeated kill therefore
+    /// changes nothing.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         let least = |one: Option<Duration>, other: Option<Duration>| one.into_iter().chain(other).min();

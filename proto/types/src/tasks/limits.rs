@@ -10,9 +10,9 @@ pub const LIMITS: &str = "proffer.limits";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Limit {
-    /// So many cpus, or MiB of memory.
+    /// This many cpus, or this many MiB of memory.
     Amount(Scalar),
-    /// Whatever is idle on the machine.
+    /// The task may use all that is idle on the machine.
     Unlimited,
 }
 
@@ -20,9 +20,9 @@ pub enum Limit {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ResourceLimits {
-    /// None: it may use all idle cpus.
+    /// The limit on cpus. Without one, the task may use all idle cpus.
     pub cpus: Option<Limit>,
-    /// None: its `mem` is its limit.
+    /// The limit on memory. Without one, the task's requested `mem` is its limit.
     pub mem: Option<Limit>,
 }
 
@@ -36,7 +36,7 @@ pub enum InvalidLimits {
     /// A limit is below the task's resources, or below 1 MiB.
     #[error("the limit of {name} is {limit}, but the task needs {least}; raise the limit")]
     TooLow {
-        /// `cpus` or `mem`.
+        /// The resource's name, `cpus` or `mem`.
         name: &'static str,
         /// The limit.
         limit: Scalar,
@@ -46,7 +46,7 @@ pub enum InvalidLimits {
 }
 
 impl Limit {
-    /// None: unlimited.
+    /// The limit's amount, or `None` if it is unlimited.
     #[must_use]
     pub const fn amount(self) -> Option<Scalar> {
         match self {
@@ -131,7 +131,7 @@ impl TaskInfo {
     /// How much the task may use above its resources.
     ///
     /// # Errors
-    /// Its [`LIMITS`] is malformed, or a limit is below its resources.
+    /// The task's label [`LIMITS`] is malformed, or a limit is below the task's resources.
     pub fn limits(&self) -> Result<ResourceLimits, InvalidLimits> {
         let limits =
             if self.options.limits.is_empty() { old_forms::limits(&self.labels)? } else { self.options.limits };
@@ -144,20 +144,21 @@ impl TaskInfo {
         self.options.limits = limits;
     }
 
-    /// The most cpus that the task may use. None: all idle ones. Invalid limits count as absent.
+    /// The most cpus that the task may use, or `None` if it may use all idle ones. Invalid limits count as absent.
     #[must_use]
     pub fn cpu_limit(&self) -> Option<Scalar> {
         self.limits().ok()?.cpus?.amount()
     }
 
-    /// The most MiB that the task may use: its limit, or else its `mem`. None: unlimited.
+    /// The most MiB that the task may use, or `None` if that is unlimited. The default is its requested `mem`.
     #[must_use]
     pub fn memory_limit(&self) -> Option<Scalar> {
         let requested = Limit::Amount(self.resources.scalar(&ResourceName::Mem));
         self.limits().unwrap_or_default().mem.unwrap_or(requested).amount().filter(|amount| *amount > Scalar::ZERO)
     }
 
-    /// Whether its limits allow more memory than it requests. Such tasks are killed first if the machine's memory is full.
+    /// Whether the task's limits allow more memory than it requests. Such tasks are killed first if the machine's
+    /// memory is full.
     #[must_use]
     pub fn may_exceed_memory(&self) -> bool {
         let limit = self.limits().unwrap_or_default().mem;

@@ -1,4 +1,4 @@
-//! What a task takes over from the login of its submitter.
+//! The Unix ids and the umask that a task inherits from its submitter's login.
 
 /// The login from which a task was submitted. `Login` in `proto/v1/types.proto` describes its effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use crate::{TaskInfo, TaskStatus};
 
 /// The variable that is the old form of [`TaskInfo::exclusive_cores`].
 pub const EXCLUSIVE_CORES: &str = "PROFFER_EXCLUSIVE_CORES";
-/// Variable in which the agent lists a task's exclusive cores, such as `2,3`. Missing: the task got none.
+/// The variable in which the agent lists a task's exclusive cores, such as `2,3`. It is not set if the task got none.
 pub const CORES: &str = "PROFFER_CORES";
 /// The variable that is the old form of [`TaskInfo::reports_usage`].
 pub const REPORT_USAGE: &str = "PROFFER_REPORT_USAGE";
@@ -40,7 +40,7 @@ impl TaskInfo {
         self.options.exclusive_cores
     }
 
-    /// The cores that the agent assigned to the task. Empty: the task is not pinned.
+    /// The cores that the agent has assigned to the task. The list is empty if the task is not pinned.
     #[must_use]
     pub fn assigned_cores(&self) -> Vec<u32> {
         let list = self.command.environment.get(CORES).filter(|_| self.exclusive_cores());
@@ -65,7 +65,7 @@ impl TaskInfo {
 }
 
 impl TaskStatus {
-    /// What the task used in total. None: this is not the terminal update of a task that requested it, or nothing could be
+    /// The task's total usage. Only the terminal update has it, and only if the task requested it and it could be
     /// measured.
     #[must_use]
     pub fn usage(&self) -> Option<Usage> {

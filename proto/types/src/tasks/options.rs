@@ -14,11 +14,11 @@ pub struct TaskOptions {
     pub app_id: Option<String>,
     /// The number of the task's batch job.
     pub job_id: Option<u64>,
-    /// What prologs and epilogs learn about that job.
+    /// The facts about the job that prologs and epilogs get.
     pub job_details: Option<Box<JobDetails>>,
-    /// How the agent may start that job without a shell.
+    /// How the agent may start the job without a shell.
     pub job_start: Option<JobStart>,
-    /// The id of the first task of its chain. The master checks that there is such a task.
+    /// For a successor, the id of the first task of its chain. The master checks that this task exists.
     pub successor_of: Option<String>,
     /// How much the task may use above its resources.
     pub limits: ResourceLimits,
@@ -38,7 +38,8 @@ pub struct TaskOptions {
     pub pinned_image: Option<Box<ResolvedImage>>,
     /// The GPUs that the task must get. The agent chooses any further ones.
     pub pinned_gpus: Vec<GpuDevice>,
-    /// Makes the agent choose among its last GPUs, and take the listed ones only if it must, in their order.
+    /// If it is set, the agent chooses among its last free GPUs. It takes the listed GPUs only if no others are free,
+    /// and then in the listed order.
     pub avoided_gpus: Option<Vec<GpuDevice>>,
     /// The built-in executor stops the task when it has had no agent for this long.
     pub stop_without_agent: Option<Duration>,
@@ -46,11 +47,11 @@ pub struct TaskOptions {
     pub kept_image_digests: Vec<String>,
     /// The paths or names that the agent stores beside the data of the task's volumes.
     pub volume_paths: BTreeMap<VolumeId, String>,
-    /// The owners that it stores there. The master sets them.
+    /// The owners that the agent stores beside the data of the task's volumes. The master sets them.
     pub volume_owners: BTreeMap<VolumeId, Principal>,
-    /// The named frameworks that it stores there. The master sets them.
+    /// The named frameworks that the agent stores beside the data of the task's volumes. The master sets them.
     pub volume_frameworks: BTreeMap<VolumeId, FrameworkId>,
-    /// The scheduler's text that it stores there.
+    /// A note from the scheduler that the agent stores beside the data of the task's volumes.
     pub volume_note: Option<String>,
     /// The id of the demand that the task serves.
     pub demand_id: Option<String>,
@@ -62,8 +63,8 @@ pub struct TaskOptions {
     pub health_check_host: Option<String>,
 }
 
-/// What prologs and epilogs learn about a job. They never see a task's variables, which the job's owner chooses.
-/// The master also counts the task for this account.
+/// The facts that prologs and epilogs get about a job. They never see a task's variables, because the job's owner
+/// chooses those. The master also counts the task's usage towards the account.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct JobDetails {
     /// The number of the array element, if it differs from the job's.
@@ -78,7 +79,8 @@ pub struct JobDetails {
     pub qos: Option<String>,
 }
 
-/// A kind of shell line of the batch framework. The agent's launcher can do the same work in a fork of itself.
+/// The kind of shell line with which the batch framework starts a job. If the agent's launcher knows the kind, it does
+/// the same work in a fork of itself, without a shell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JobStart {
     /// The line executes the supervisor of a job that follows Slurm's conventions.
@@ -91,13 +93,13 @@ impl TaskOptions {
     /// The longest [`Self::keep_place`].
     pub const KEEP_PLACE_MAX: Duration = Duration::from_secs(600);
 
-    /// The most [`Self::kept_image_digests`].
+    /// The maximum number of [`Self::kept_image_digests`].
     pub const KEPT_IMAGES_MAX: usize = 64;
 
     /// The shortest [`Self::stop_without_agent`]. It leaves time for a restart of the agent, and for its heartbeats.
     pub const STOP_WITHOUT_AGENT_MIN: Duration = Duration::from_secs(15);
 
-    /// Only the options that say whose the task is.
+    /// Returns a copy with only the owner, the app and the job.
     #[must_use]
     pub fn ownership(&self) -> Self {
         Self { owner: self.owner.clone(), app_id: self.app_id.clone(), job_id: self.job_id, ..Self::default() }
@@ -105,7 +107,7 @@ impl TaskOptions {
 }
 
 impl JobDetails {
-    /// The value for [`TaskOptions::job_details`].
+    /// Converts the details into the value for [`TaskOptions::job_details`], which is `None` if no field is set.
     #[must_use]
     pub fn unless_empty(self) -> Option<Box<Self>> {
         (self != Self::default()).then(|| Box::new(self))

@@ -2,8 +2,8 @@
 
 use crate::{TaskInfo, old_forms};
 
-/// The variable that is the old form of [`TaskInfo::keep_output_mib`]. Agents also use it to tell their executors
-/// what applies to the other tasks.
+/// The variable that is the old form of [`TaskInfo::keep_output_mib`]. Agents also use it to give their executors the
+/// default for tasks without a limit.
 pub const KEEP_OUTPUT: &str = "PROFFER_KEEP_OUTPUT";
 
 /// The value of [`KEEP_OUTPUT`] is malformed.
@@ -16,7 +16,7 @@ pub struct InvalidOutputLimit {
 /// Reads a value of [`KEEP_OUTPUT`].
 ///
 /// # Errors
-/// It is not a positive number.
+/// The text is not a positive whole number.
 pub fn parse_limit(text: &str) -> Result<u32, InvalidOutputLimit> {
     match text.trim().parse() {
         Ok(mebibytes) if mebibytes > 0 => Ok(mebibytes),
@@ -25,7 +25,7 @@ pub fn parse_limit(text: &str) -> Result<u32, InvalidOutputLimit> {
 }
 
 impl TaskInfo {
-    /// How many MiB are kept of each of stdout and stderr. None: the agent's setting.
+    /// How many MiB the agent keeps of each of stdout and stderr. If it is `None`, the agent's setting applies.
     ///
     /// # Errors
     /// The task has a malformed [`KEEP_OUTPUT`].

@@ -5,14 +5,16 @@ use crate::{TaskInfo, TaskStatus};
 /// The label that is the old form of [`TaskInfo::reports_output`].
 pub const REPORT_OUTPUT: &str = "proffer.report_output";
 
-/// The label that holds [`TaskStatus::output`] in memory, because `TaskStatus` belongs to the SDK and keeps its shape.
-/// No label on the wire has an empty name, and this one is never sent: masters of 0.2 would show it in lists.
+/// The label that holds [`TaskStatus::output`] in memory, because `TaskStatus` belongs to the SDK and cannot gain a
+/// field. Its empty name cannot collide with a label on the wire. It is never sent, because masters of 0.2 would show
+/// it in lists.
 const OUTPUT: &str = "";
 
-/// In that label, each byte is the character of the same number, and this one separates the two outputs.
+/// Separates stdout from stderr in the label [`OUTPUT`]. Each byte is stored as the character with the same number, so
+/// this character cannot occur in them.
 const SEPARATOR: char = '\u{100}';
 
-/// That label ends with this character if [`TaskOutput::has_files`] is set.
+/// The label [`OUTPUT`] ends with this character if [`TaskOutput::has_files`] is set.
 const HAS_FILES: char = '\u{101}';
 
 /// Whether this entry of a sandbox counts for [`TaskOutput::has_files`]. Proffer's own entries do not.
@@ -27,16 +29,16 @@ pub fn is_file_of_task(name: &str) -> bool {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TaskOutput {
-    /// Its standard output.
+    /// The task's standard output.
     pub stdout: Vec<u8>,
-    /// Its standard error.
+    /// The task's standard error.
     pub stderr: Vec<u8>,
-    /// Whether its sandbox has other files than its output and hidden ones.
+    /// Whether the task's sandbox has any files besides its output and hidden files.
     pub has_files: bool,
 }
 
 impl TaskOutput {
-    /// The most bytes of both outputs together that an update carries.
+    /// The maximum size of both outputs together in an update, in bytes.
     pub const BYTES_MAX: usize = 16 * 1024;
 
     /// Creates an output from its two parts.
@@ -80,8 +82,9 @@ impl TaskInfo {
 impl TaskStatus {
     /// The task's complete output, in the terminal update of a task that requested it.
     ///
-    /// None: read the output from the sandbox. It is larger than [`TaskOutput::BYTES_MAX`], the update was delayed or
-    /// sent again, or the executor, the agent or the master is older than version 0.3.
+    /// If it is `None`, read the output from the sandbox. That happens if the output is larger than
+    /// [`TaskOutput::BYTES_MAX`], if the update was delayed or sent again, or if the executor, the agent or the master
+    /// is older than 0.3.
     #[must_use]
     pub fn output(&self) -> Option<TaskOutput> {
         TaskOutput::from_label(self.labels.get(OUTPUT)?)

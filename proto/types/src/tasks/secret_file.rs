@@ -2,8 +2,8 @@
 
 use crate::task::{Command, Uri};
 
-/// Begins the value of a [`Uri`] that holds a secret; hexadecimal digits follow. On the wire the secret has a field of
-/// its own, but `Uri` belongs to the SDK and keeps its shape.
+/// The prefix of a [`Uri`] value that holds a secret as hexadecimal digits. On the wire, the secret has its own field,
+/// but `Uri` belongs to the SDK and cannot gain one.
 const SCHEME: &str = "secret:";
 
 impl Uri {
@@ -17,7 +17,7 @@ impl Uri {
         Self { value, extract: false, executable: false, cache: false, output_file: Some(path.into()), sha256: None }
     }
 
-    /// Whether it is a secret file, and so must not be shown.
+    /// Whether this is a secret file, whose value must never be shown.
     #[must_use]
     pub fn is_secret(&self) -> bool {
         self.value.starts_with(SCHEME)
@@ -32,7 +32,7 @@ impl Uri {
 }
 
 impl Command {
-    /// The secret files, each after its path.
+    /// The secret files, as pairs of a path and its `Uri`.
     pub fn secret_files(&self) -> impl Iterator<Item = (&str, &Uri)> {
         self.uris.iter().filter(|uri| uri.is_secret()).filter_map(|uri| Some((uri.output_file.as_deref()?, uri)))
     }

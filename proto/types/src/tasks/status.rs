@@ -2,20 +2,20 @@
 
 use crate::{AgentId, ExecutorId, Labels, TaskId, TaskKey, TaskState, time::Wall};
 
-/// Updates that a master makes are numbered from here on, those of the agent below: each of the two ranges is
-/// acknowledged by itself, so that neither has to know of the other.
+/// The first sequence number for updates that a master creates. Agents use the numbers below it. The two ranges are
+/// acknowledged separately, so that masters and agents need not coordinate their numbers.
 pub const MASTER_SEQUENCES: u64 = 1 << 63;
 
-/// What makes one update of a task different from the others: updates of a task are numbered from 1.
+/// Identifies one status update. The updates of each task are numbered from 1.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct UpdateId {
-    /// Of which task.
+    /// The task that the update is about.
     pub task: TaskKey,
-    /// The number.
+    /// The update's sequence number.
     pub sequence: u64,
 }
 
-/// Who made a report.
+/// The component that has created a status update.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Source {
     /// A master.
@@ -63,59 +63,61 @@ pub enum Reason {
     TaskUnknown,
 }
 
-/// What is known of the container a task runs in.
+/// The known facts about a task's container or process.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ContainerStatus {
-    /// The engine's id of it; empty for a process.
+    /// The engine's id of the container. It is empty for a task without a container.
     pub container_id: String,
-    /// The process id of the task's first process on the agent; 0: unknown.
+    /// The id of the task's first process on the agent, or 0 if it is unknown.
     pub pid: u32,
-    /// Its address, if it has one of its own.
+    /// The container's IP address, if it has its own.
     pub ip_address: Option<String>,
 }
 
-/// One report on a task.
+/// A status update of a task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskStatus {
-    /// Of which task.
+    /// The task that the update is about.
     pub task: TaskId,
-    /// Its state.
+    /// The task's state.
     pub state: TaskState,
-    /// The update's number; 0: it is not acknowledged (an answer to a reconciliation).
+    /// The update's sequence number. It is 0 if the update needs no acknowledgement, such as an answer to a
+    /// reconciliation.
     pub sequence: u64,
-    /// Who made it.
+    /// The component that has created the update.
     pub source: Source,
-    /// Why.
+    /// Why the task is in this state, as a code for programs.
     pub reason: Option<Reason>,
-    /// For people.
+    /// Why the task is in this state, as text for users.
     pub message: String,
-    /// Where.
+    /// The task's agent.
     pub agent: Option<AgentId>,
-    /// By which executor.
+    /// The task's executor.
     pub executor: Option<ExecutorId>,
-    /// When.
+    /// When the update was created.
     pub timestamp: Wall,
-    /// What the health check says; none: there is none, or nothing yet.
+    /// The result of the health check. It is `None` if the task has no check, or no result yet.
     pub healthy: Option<bool>,
     /// The exit code of the task's first process, if it exited by itself.
     pub exit_code: Option<i32>,
-    /// The signal that ended it.
+    /// The signal that ended the task's first process.
     pub signal: Option<i32>,
-    /// The container.
+    /// The task's container or process, if it is known.
     pub container: Option<ContainerStatus>,
-    /// Since when its agent is unreachable.
+    /// When the task's agent became unreachable.
     pub unreachable_since: Option<Wall>,
-    /// For frameworks and their executors.
+    /// Data from the executor for the framework's scheduler.
     pub data: Vec<u8>,
-    /// Free-form.
+    /// The update's free-form labels.
     pub labels: Labels,
 }
 
-/// [`TaskStatus`] keeps its fields, so it holds this fact as a label. On the wire, it is a field.
+/// The SDK exports [`TaskStatus`], which cannot gain a field, so a label holds this fact in memory. On the wire, it is
+/// a field.
 const PERMISSION_ERROR_LABEL: &str = "proffer.permission_error";
 
 impl TaskStatus {
-    /// A bare report; the rest of its fields say nothing.
+    /// Creates an update in which all other fields are empty.
     #[must_use]
     pub fn new(task: TaskId, state: TaskState, source: Source, timestamp: Wall) -> Self {
         Self {
@@ -138,7 +140,7 @@ impl TaskStatus {
         }
     }
 
-    /// The same with a reason and a message.
+    /// Sets the reason and the message.
     #[must_use]
     pub fn because(mut self, reason: Reason, message: impl Into<String>) -> Self {
         self.reason = Some(reason);
@@ -164,7 +166,8 @@ impl TaskStatus {
         self.labels.remove(PERMISSION_ERROR_LABEL).is_some()
     }
 
-    /// If the update reports a kill, names the reason: the master has taken the task's room back.
+    /// If the update reports a kill, sets its reason and message to say that the master has reclaimed the task's
+    /// resources.
     #[doc(hidden)]
     pub fn mark_reclaimed(&mut self) {
         if matches!(self.state, TaskState::Killing | TaskState::Killed) {

@@ -13,13 +13,13 @@ pub const SUCCESSOR_OF: &str = "proffer.successor_of";
 pub const WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl TaskInfo {
-    /// The id of the first task of its chain. None: it is not a successor.
+    /// The id of the first task of the task's chain, or `None` if the task is not a successor.
     #[must_use]
     pub fn successor_of(&self) -> Option<&str> {
         self.options.successor_of.as_deref()
     }
 
-    /// Makes it a successor in the chain that begins with this task.
+    /// Makes the task a successor in the chain that begins with `first`.
     pub fn follow(&mut self, first: &TaskId) {
         self.options.successor_of = Some(first.to_string());
     }

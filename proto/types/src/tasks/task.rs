@@ -18,12 +18,12 @@ pub const PATH_LABEL: &str = "proffer.path";
 /// The label that is the old form of [`TaskOptions::job_id`].
 pub const JOB_LABEL: &str = "proffer.job";
 
-/// A task among all tasks: ids are unique within a framework.
+/// Identifies a task in the whole cluster. Task ids alone are only unique within a framework.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskKey {
-    /// Whose.
+    /// The task's framework.
     pub framework: FrameworkId,
-    /// Which.
+    /// The task's id within that framework.
     pub task: TaskId,
 }
 
@@ -33,34 +33,34 @@ impl fmt::Display for TaskKey {
     }
 }
 
-/// Where a task stands. Names and meanings are Mesos's (partition-aware, without the legacy LOST).
+/// The state of a task. The names and meanings are those of Mesos's partition-aware states, without the legacy LOST.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TaskState {
-    /// Accepted, not yet at its executor. Executors never send it.
+    /// The master has accepted the task, but its executor has not reported on it yet. Executors never send this state.
     Staging,
-    /// The executor has it: fetching, pulling, starting.
+    /// The executor is fetching the task's files, pulling its image, or starting it.
     Starting,
-    /// It runs.
+    /// The task is running.
     Running,
-    /// It is being killed, and may still serve while it is drained.
+    /// The task is being killed. It may still serve while it is drained.
     Killing,
-    /// It ended by itself with success.
+    /// The task has ended by itself, with success.
     Finished,
-    /// It ended otherwise, or could not be started.
+    /// The task has ended with an error, or could not be started.
     Failed,
-    /// It was killed.
+    /// The task was killed.
     Killed,
-    /// Its description is wrong; it was never started.
+    /// The task's description is invalid, so it was never started.
     Error,
-    /// It could not be started for a passing reason; it certainly never ran.
+    /// The task could not be started for a temporary reason. It has certainly never run.
     Dropped,
-    /// Its agent is cut off; it may come back.
+    /// The task's agent does not answer. The task may still be running, and may come back.
     Unreachable,
-    /// Its agent says that it runs no more.
+    /// The task's agent reports that the task is no longer running.
     Gone,
-    /// An operator said that its agent is gone for good.
+    /// An operator has marked the task's agent as gone.
     GoneByOperator,
-    /// There is no such task. Only in answers to reconciliation.
+    /// The master knows no such task. This state only occurs in answers to a reconciliation.
     Unknown,
 }
 
@@ -82,7 +82,7 @@ impl TaskState {
         Self::Unknown,
     ];
 
-    /// Whether nothing follows. Resources of the task are free again.
+    /// Whether the state is final, so that the task's resources are free again.
     #[must_use]
     pub const fn is_terminal(self) -> bool {
         match self {
@@ -97,8 +97,8 @@ impl TaskState {
         }
     }
 
-    /// Whether a task in this state may next be reported in `next`. Staying in a state is allowed where health or data
-    /// may change; terminal states are final.
+    /// Whether an update with the state `next` may follow this state. A state that is not terminal may repeat, for
+    /// example with new health or data.
     #[must_use]
     pub const fn may_become(self, next: Self) -> bool {
         match self {
@@ -152,29 +152,29 @@ impl fmt::Display for TaskState {
 /// The SDK has its own type of this name, so this one can grow.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskInfo {
-    /// Its id, never used before by its framework.
+    /// The task's id. The framework must never have used it before.
     pub id: TaskId,
-    /// For people.
+    /// The task's name, as users see it.
     pub name: String,
-    /// What it gets.
+    /// The resources that the task requests.
     pub resources: Resources,
-    /// What it runs.
+    /// The command that the task runs.
     pub command: Command,
-    /// What it runs in; none: a process of the agent.
+    /// The task's container. Without one, the task runs as a process on the agent.
     pub container: Option<Container>,
-    /// How its health is found out.
+    /// The task's health check.
     pub health_check: Option<HealthCheck>,
-    /// How long it gets to end.
+    /// How long the task gets to stop when it is killed.
     pub kill_policy: KillPolicy,
-    /// After so long it is killed and FAILED.
+    /// The task's time limit. After this time, the task is killed and reported as FAILED.
     pub max_completion_time: Option<Duration>,
-    /// Free-form.
+    /// The task's free-form labels.
     pub labels: Labels,
-    /// For the framework's own executor.
+    /// Data for the framework's custom executor.
     pub data: Vec<u8>,
-    /// How others find it.
+    /// The name and ports under which clients find the task.
     pub discovery: Option<Discovery>,
-    /// Its optional features.
+    /// The task's optional features.
     pub options: TaskOptions,
 }
 
@@ -212,126 +212,129 @@ impl TaskInfo {
     }
 }
 
-/// What a task, a health check or a custom executor runs.
+/// The command that a task, a health check or a custom executor runs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Command {
-    /// A line for `/bin/sh -c` if `shell`, else a program. Empty with a container: the image's own command.
+    /// A line for `/bin/sh -c` if `shell` is set, and otherwise a program. If it is empty, a container runs its image's
+    /// command.
     pub value: String,
-    /// Whether the shell reads `value`.
+    /// Whether `value` is a shell line.
     pub shell: bool,
-    /// Arguments after the program; not with `shell`.
+    /// The program's arguments. They cannot be combined with `shell`.
     pub arguments: Vec<String>,
-    /// Environment, besides what Proffer sets.
+    /// The environment variables, in addition to those that Proffer sets.
     pub environment: BTreeMap<String, String>,
-    /// What is fetched into the sandbox first.
+    /// The files that are fetched into the sandbox before the command starts.
     pub uris: Vec<Uri>,
-    /// As whom; none: the framework's user.
+    /// The Unix user that runs the command. The default is the framework's user.
     pub user: Option<String>,
-    /// Where, relative to the sandbox; none: the sandbox itself.
+    /// The working directory, relative to the sandbox, which is also the default. In a container, it is an absolute
+    /// path, and the default is the image's.
     pub working_directory: Option<String>,
-    /// Limits of the process.
+    /// The resource limits of the process, as for `setrlimit`.
     pub rlimits: Vec<Rlimit>,
-    /// Directories from elsewhere that it finds in its sandbox.
+    /// The directories from outside the sandbox that the command can access.
     pub directories: Vec<Directory>,
-    /// The most processes and threads that it may have at once; none: what the agent allows; 0: unlimited.
+    /// The maximum number of processes and threads at a time, or 0 for unlimited. The default is the agent's limit.
     pub pids_max: Option<u32>,
 }
 
-/// A directory from elsewhere in a sandbox.
+/// A directory from outside the sandbox that a task can access.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Directory {
-    /// Which.
+    /// Where the directory comes from.
     pub source: DirectorySource,
-    /// Where in the sandbox, or an absolute path.
+    /// The path at which the task sees the directory. It is absolute, or relative to the sandbox.
     pub path: String,
-    /// Whether the task may only read; with containers and absolute paths only.
+    /// Whether the task may only read the directory. This needs a container or an absolute path.
     pub read_only: bool,
 }
 
-/// Where a directory is that a task finds in its sandbox.
+/// Where a task's [`Directory`] comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DirectorySource {
-    /// On the agent, by its absolute path.
+    /// A directory on the agent, given by its absolute path.
     Host(String),
-    /// Made for the tasks of the framework that name it; it goes with the last of their sandboxes.
+    /// A directory that all tasks of the framework share if they name this id on the same agent. It is removed with the
+    /// last of their sandboxes.
     Shared(DirectoryId),
     /// A persistent volume among the resources of the task, or of another task of its group.
     Volume(VolumeId),
 }
 
-/// Something to fetch into a sandbox.
+/// A file to fetch into a sandbox.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Uri {
-    /// `http://`, `https://`, `file://` or a path on the agent.
+    /// A URL with `http://`, `https://` or `file://`, or a path on the agent.
     pub value: String,
-    /// Whether an archive is unpacked (tar, tar.gz, tgz, zip, gz). Mesos's default: yes.
+    /// Whether to unpack an archive (tar, tar.gz, tgz, zip or gz). Mesos does so by default.
     pub extract: bool,
     /// Whether the executable bit is set.
     pub executable: bool,
-    /// Whether a copy is kept for the next task.
+    /// Whether the agent caches the file for later tasks.
     pub cache: bool,
-    /// Its name in the sandbox; none: the last part of the path.
+    /// The file's name in the sandbox. The default is the last part of the path.
     pub output_file: Option<String>,
-    /// The SHA-256 of what is fetched, in hexadecimal.
+    /// The expected SHA-256 of the file, in hexadecimal.
     pub sha256: Option<String>,
 }
 
 /// A limit of a process, as `setrlimit` knows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rlimit {
-    /// Such as `NOFILE` or `CORE`, without `RLIMIT_`.
+    /// The limit's name without `RLIMIT_`, such as `NOFILE` or `CORE`.
     pub name: String,
-    /// The soft limit; none: unlimited.
+    /// The soft limit, or `None` for unlimited.
     pub soft: Option<u64>,
-    /// The hard limit; none: unlimited.
+    /// The hard limit, or `None` for unlimited.
     pub hard: Option<u64>,
 }
 
-/// How others find a task. Stored and shown; Proffer's DNS and load balancer read it.
+/// The name and ports under which clients find a task. Proffer's DNS server and load balancer read them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Discovery {
-    /// The name others look for.
+    /// The service name that clients look up.
     pub name: String,
-    /// Its ports by name.
+    /// The task's named ports.
     pub ports: Vec<DiscoveryPort>,
-    /// Free-form.
+    /// Free-form labels for service discovery.
     pub labels: Labels,
 }
 
-/// A port that others find.
+/// A named port of a task, for service discovery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DiscoveryPort {
-    /// Its number.
+    /// The port's number.
     pub number: u16,
-    /// Its name.
+    /// The port's name.
     pub name: String,
-    /// `tcp` or `udp`.
+    /// The port's protocol, `tcp` or `udp`.
     pub protocol: String,
 }
 
-/// An executor that a framework brings.
+/// The description of a framework's custom executor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecutorInfo {
-    /// Its id; equal ids on one agent must mean equal executors.
+    /// The executor's id. On one agent, launches with the same id must have the same description.
     pub id: ExecutorId,
-    /// For people.
+    /// The executor's name, as users see it.
     pub name: String,
-    /// What starts it.
+    /// The command that starts the executor.
     pub command: Command,
-    /// What it gets besides its tasks.
+    /// The resources that the executor uses in addition to those of its tasks.
     pub resources: Resources,
-    /// For the executor.
+    /// Data from the scheduler for the executor.
     pub data: Vec<u8>,
 }
 
 /// Tasks to be launched together on one agent by one executor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Launch {
-    /// The executor; none: the built-in one.
+    /// The custom executor, or `None` for the built-in one.
     pub executor: Option<ExecutorInfo>,
     /// The tasks.
     pub tasks: Vec<std::sync::Arc<TaskInfo>>,
-    /// Whether they live and die together: if one fails or is killed, so are the others.
+    /// Whether the tasks are a group. If one task of a group fails or is killed, the others are killed too.
     pub group: bool,
 }
 

@@ -29,8 +29,8 @@ const NEW_OPTIONS: [&str; 14] = [
 ];
 
 impl TaskInfo {
-    /// The part of this task that an agent with this format cannot read, for people. `own_executor`: whether the
-    /// framework brings the executor.
+    /// Names a feature of this task that an agent with this format cannot read, as text for users. `own_executor` says
+    /// whether the task has a custom executor.
     #[must_use]
     pub fn unreadable(&self, format: u32, own_executor: bool) -> Option<String> {
         let of_first = (format < 1).then(|| self.new_in_format_1(own_executor)).flatten();

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// The user that stands for the Unix id of a task's owner. The master replaces it before a task reaches its agent.
+/// The placeholder for the Unix id of a task's owner. The master replaces this user before the task reaches its agent.
 pub const OWNER: &str = "proffer-owner";
 
 /// Whether a task can name this user: a name or a number, without a group.
@@ -11,7 +11,7 @@ pub fn is_user_name(user: &str) -> bool {
     !user.contains(|one: char| matches!(one, '/' | ':') || one.is_whitespace() || one.is_control())
 }
 
-/// An owner's Unix id. As a task's user it is written `NAME=NUMBER`, which no account can be called.
+/// An owner's Unix id. As a task's user, it is written `NAME=NUMBER`, which is never the name of an account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnixId {
     name: String,
@@ -22,14 +22,14 @@ impl UnixId {
     /// The longest name, in bytes. Many programs cut or refuse longer ones.
     const NAME_BYTES_MAX: usize = 32;
 
-    /// An id whose name is cut, and has a dash for each character that `/etc/passwd` should not have.
+    /// Creates an id. It shortens a long name, and replaces each character that is not safe in `/etc/passwd` by a dash.
     #[must_use]
     pub fn new(name: &str, number: u32) -> Self {
         let plain = name.chars().map(|one| if is_plain(one) { one } else { '-' });
         Self { name: plain.take(Self::NAME_BYTES_MAX).collect(), number }
     }
 
-    /// Reads a task's user. None: it names an account.
+    /// Reads a task's user as a Unix id. Returns `None` for any other user, such as the name of an account.
     #[must_use]
     pub fn parse(user: &str) -> Option<Self> {
         let (name, number) = user.split_once('=')?;

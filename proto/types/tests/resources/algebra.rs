@@ -1,4 +1,4 @@
-//! The laws that bags of resources obey.
+//! Tests the laws of arithmetic on [`Resources`].
 
 use proptest::{
     collection::{btree_map, btree_set, vec},
@@ -48,7 +48,8 @@ fn scalar_bag() -> impl Strategy<Value = Resources> {
     bag().prop_map(|bag| bag.iter().filter(|one| matches!(one.value, Value::Scalar(_))).cloned().collect())
 }
 
-/// What the text form can say: nothing reserved at run time, revocable or a volume.
+/// Generates resources that the text form can express. They have no volumes, are not revocable, and have no
+/// reservations that were made at run time.
 fn plain_bag() -> impl Strategy<Value = Resources> {
     vec((value(), option::of(role())), 0..8).prop_map(|all| {
         let resource = |((name, value), role): (_, Option<Role>)| {
@@ -71,12 +72,12 @@ fn sum(a: &Resources, b: &Resources) -> Resources {
     sum
 }
 
-/// Checks that a bag is in its one canonical form.
+/// Checks that the resources are in canonical form.
 fn check(bag: &Resources) -> Result<(), TestCaseError> {
     let all: Vec<_> = bag.iter().collect();
     prop_assert!(all.iter().all(|resource| !resource.value.is_empty()), "{}", bag);
     prop_assert!(all.windows(2).all(|two| two[0].kind < two[1].kind), "{}", bag);
-    // A bag remembers its sums. They must agree with its list after every change.
+    // The cached sums must agree with the list after every change.
     let sums = |counts: fn(&Resource) -> bool| -> Quantities {
         let amount = |one: &Resource| if let Value::Scalar(amount) = one.value { amount } else { Scalar::ZERO };
         bag.iter().filter(|one| counts(one)).map(|one| (one.kind.name.clone(), amount(one))).collect()
@@ -118,7 +119,7 @@ proptest! {
         prop_assert_eq!(both, a);
     }
 
-    /// What is there twice of ranges and sets counts once: of those the law is about what the other does not have.
+    /// Numbers in ranges and items in sets count only once, so for them the law only holds if both sides are disjoint.
     #[test]
     fn subtraction_undoes_addition_of_other_things(a in bag(), b in bag()) {
         let rest = a.minus(&b);

@@ -1,4 +1,4 @@
-//! Ranges against the plain set of their numbers, near zero and near the largest number.
+//! Compares `Ranges` with a plain set of numbers, near zero and near `u64::MAX`.
 
 use proptest::{collection::vec, prelude::*};
 use proto_types::resources::{InvalidRange, Ranges};
@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 /// How many numbers the model has.
 const NUMBERS: u64 = 40;
 
-/// Where the model's numbers lie: at either end of all numbers.
+/// The first of the model's numbers, which lie at either end of the range of `u64`.
 fn base() -> impl Strategy<Value = u64> {
     prop_oneof![Just(0), Just(u64::MAX - (NUMBERS - 1))]
 }

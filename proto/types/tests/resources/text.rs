@@ -1,4 +1,4 @@
-//! What people write: resources, attributes, and what is refused of them.
+//! Tests the text forms of resources and attributes, and offer constraints.
 
 use proto_types::{
     AgentInfo, ResourceName, Resources, Scalar,
@@ -100,7 +100,7 @@ fn constraints_look_at_texts() {
         (attribute("rack"), Predicate::NotExists, false),
         (attribute("none"), Predicate::NotExists, true),
         (attribute("none"), Predicate::Exists, false),
-        // What is no text satisfies all that asks for one.
+        // An attribute that is not text satisfies every predicate except `NotExists`.
         (attribute("cores"), Predicate::Exists, true),
         (attribute("cores"), Predicate::NotExists, false),
         (attribute("cores"), Predicate::Equals(text("9")), true),

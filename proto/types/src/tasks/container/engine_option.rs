@@ -2,116 +2,116 @@
 
 use std::net::IpAddr;
 
-/// An option as it is written.
+/// An option of `docker run`, as text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EngineOption {
-    /// Its name, without dashes.
+    /// The option's name, without the leading dashes.
     pub name: String,
-    /// Its value; `true` or `false` where the command line has none.
+    /// The option's value. A flag that takes no value on the command line has `true` or `false`.
     pub value: String,
 }
 
-/// What an option says.
+/// The parsed value of an [`EngineOption`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Setting {
-    /// `add-host`: a name and its address, `name:address`.
+    /// `add-host` adds a host name to the container, as `name:address`.
     AddHost(String),
-    /// `cap-add`.
+    /// `cap-add` adds a Linux capability.
     AddCapability(String),
-    /// `cap-drop`.
+    /// `cap-drop` drops a Linux capability.
     DropCapability(String),
-    /// `cpus`: never more processor time than this, in billionths of a processor.
+    /// `cpus` limits the CPU time, in billionths of a CPU.
     MostCpus(i64),
-    /// `cpuset-cpus`: such as `0-3,6`.
+    /// `cpuset-cpus` lists the CPUs that the container may use, such as `0-3,6`.
     CpuSet(String),
-    /// `device`.
+    /// `device` passes a device of the machine into the container.
     Device(Device),
-    /// `dns`.
+    /// `dns` adds a name server.
     NameServer(IpAddr),
-    /// `dns-option`.
+    /// `dns-option` adds an option for the resolver.
     NameOption(String),
-    /// `dns-search`.
+    /// `dns-search` adds a search domain.
     SearchDomain(String),
-    /// `group-add`.
+    /// `group-add` adds a supplementary group.
     Group(String),
-    /// `init`: whether a small process reaps orphans.
+    /// `init` says whether an init process reaps orphans in the container.
     Init(bool),
-    /// `ipc`.
+    /// `ipc` selects the IPC namespace.
     IpcMode(String),
-    /// `log-driver`.
+    /// `log-driver` selects the log driver.
     LogDriver(String),
-    /// `log-opt`: name and value.
+    /// `log-opt` sets an option of the log driver, as a name and a value.
     LogOption(String, String),
-    /// `memory-swap`: memory and swap together, bytes; -1: no limit.
+    /// `memory-swap` limits memory and swap together, in bytes. -1 means unlimited.
     MemoryAndSwap(i64),
-    /// `memory-swappiness`: 0 to 100.
+    /// `memory-swappiness` sets how readily the kernel swaps, from 0 to 100.
     Swappiness(i64),
-    /// `oom-score-adj`: -1000 to 1000.
+    /// `oom-score-adj` adjusts the score for out-of-memory kills, from -1000 to 1000.
     OomScore(i64),
-    /// `pid`.
+    /// `pid` selects the PID namespace.
     PidMode(String),
-    /// `pids-limit`: -1: none.
+    /// `pids-limit` limits the number of processes. -1 means unlimited.
     MostProcesses(i64),
-    /// `read-only`: whether the image's files cannot be written.
+    /// `read-only` says whether the root file system is read-only.
     ReadOnly(bool),
-    /// `runtime`.
+    /// `runtime` selects the container runtime.
     Runtime(String),
-    /// `security-opt`.
+    /// `security-opt` sets a security option.
     Security(String),
-    /// `security-opt=systempaths=unconfined`: nothing of `/proc` and `/sys` is hidden or kept from being written.
+    /// `security-opt=systempaths=unconfined` leaves all paths in `/proc` and `/sys` visible and writable.
     SystemPaths,
-    /// `shm-size`: bytes.
+    /// `shm-size` sets the size of `/dev/shm`, in bytes.
     SharedMemory(i64),
-    /// `stop-signal`: what asks the image's program to end.
+    /// `stop-signal` names the signal that asks the container to stop.
     StopSignal(String),
-    /// `sysctl`: name and value.
+    /// `sysctl` sets a kernel parameter, as a name and a value.
     KernelParameter(String, String),
-    /// `tmpfs`: a path and options of its mount.
+    /// `tmpfs` mounts a tmpfs, given by its path and its mount options.
     TemporaryFiles(String, String),
-    /// `ulimit`: name, soft limit, hard limit; -1: none.
+    /// `ulimit` sets a limit, given by its name, soft value and hard value. -1 means unlimited.
     ResourceLimit(String, i64, i64),
-    /// `userns`.
+    /// `userns` selects the user namespace.
     UserMode(String),
-    /// `uts`.
+    /// `uts` selects the UTS namespace.
     UtsMode(String),
-    /// `blkio-weight`: 10 to 1000.
+    /// `blkio-weight` sets the weight for disk I/O, from 10 to 1000.
     DiskWeight(u16),
-    /// `cgroup-parent`.
+    /// `cgroup-parent` selects the parent cgroup.
     CgroupParent(String),
-    /// `cgroupns`: whether the container has a control group namespace of its own.
+    /// `cgroupns` says whether the container has its own cgroup namespace.
     PrivateCgroups(bool),
-    /// `cpu-period`: microseconds.
+    /// `cpu-period` sets the period of the CPU quota, in microseconds.
     CpuPeriod(i64),
-    /// `cpu-quota`: microseconds in each period; -1: no limit.
+    /// `cpu-quota` limits the CPU time in each period, in microseconds. -1 means unlimited.
     CpuQuota(i64),
-    /// `cpuset-mems`: such as `0-1`.
+    /// `cpuset-mems` lists the memory nodes that the container may use, such as `0-1`.
     MemoryNodes(String),
-    /// `device-cgroup-rule`: such as `c 1:3 mr`.
+    /// `device-cgroup-rule` allows access to devices, with a rule such as `c 1:3 mr`.
     DeviceRule(String),
-    /// `domainname`.
+    /// `domainname` sets the container's domain name.
     DomainName(String),
-    /// `link`: another container, and the name by which this one finds it.
+    /// `link` names another container, and the alias under which this container finds it.
     Link(String),
-    /// `memory-reservation`: bytes that the container keeps when memory is short.
+    /// `memory-reservation` sets how many bytes the container keeps when memory is short.
     MemoryReservation(i64),
-    /// `oom-kill-disable`.
+    /// `oom-kill-disable` says whether the container is exempt from out-of-memory kills.
     NeverOutOfMemory(bool),
-    /// `storage-opt`: name and value.
+    /// `storage-opt` sets an option of the storage driver, as a name and a value.
     StorageOption(String, String),
-    /// `volume-driver`.
+    /// `volume-driver` selects the volume driver.
     VolumeDriver(String),
-    /// `volumes-from`: a container whose volumes this one has too, and `:ro` if it may only read them.
+    /// `volumes-from` mounts the volumes of another container. The suffix `:ro` makes them read-only.
     VolumesFrom(String),
 }
 
 /// A device of the machine in a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Device {
-    /// Its path on the machine.
+    /// The device's path on the machine.
     pub on_host: String,
-    /// Its path in the container.
+    /// The device's path in the container.
     pub in_container: String,
-    /// Some of `r`, `w` and `m`.
+    /// The allowed access, as a combination of `r`, `w` and `m`.
     pub permissions: String,
 }
 
@@ -123,7 +123,7 @@ impl EngineOption {
         (self.name == "security-opt" && key == "seccomp" && is_profile_name(name)).then_some(name)
     }
 
-    /// All that are known.
+    /// The names of all supported options.
     pub const NAMES: [&str; 43] = [
         "add-host",
         "blkio-weight",
@@ -170,10 +170,10 @@ impl EngineOption {
         "volumes-from",
     ];
 
-    /// What it says.
+    /// Parses the option's value.
     ///
     /// # Errors
-    /// How it must be written, or that there is no such option.
+    /// The message says how the value must be written, or that the option is not supported.
     pub fn setting(&self) -> Result<Setting, String> {
         let form = match self.read() {
             Ok(setting) => return Ok(setting),
@@ -185,7 +185,7 @@ impl EngineOption {
         Err(format!("the option '{}' is not supported; supported are {}", self.name, Self::NAMES.join(", ")))
     }
 
-    /// What it says, or how it must be written.
+    /// Parses the option's value. The error describes the expected form.
     fn read(&self) -> Result<Setting, &'static str> {
         let value = self.value.as_str();
         let text = || if value.is_empty() { Err("a text") } else { Ok(value.to_owned()) };
@@ -253,7 +253,7 @@ fn whole(value: &str, least: i64, most: i64) -> Option<i64> {
     value.parse().ok().filter(|number| (least..=most).contains(number))
 }
 
-/// `512`, `512b`, `64k`, `64m` or `2g`, in whichever case, also with a further `b`.
+/// Parses a size such as `512`, `512b`, `64k`, `64mb` or `2g`, in any letter case.
 fn bytes(value: &str) -> Option<i64> {
     let lower = value.to_ascii_lowercase();
     let (number, shift) = match lower.strip_suffix('b').unwrap_or(&lower) {
@@ -265,7 +265,7 @@ fn bytes(value: &str) -> Option<i64> {
     whole(number, 1, i64::MAX)?.checked_mul(1 << shift)
 }
 
-/// Billionths of a number with at most nine places.
+/// Parses a positive number with at most nine decimals into billionths.
 fn billionths(value: &str) -> Option<i64> {
     let (whole_part, places) = value.split_once('.').unwrap_or((value, ""));
     let is_number = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_digit());
@@ -278,7 +278,7 @@ fn billionths(value: &str) -> Option<i64> {
 
 fn host(value: &str) -> Option<String> {
     let (name, address) = value.split_once([':', '='])?;
-    // The engine puts its own address for this word.
+    // An IPv6 address may be in brackets. The engine replaces `host-gateway` by its own address.
     let address = address.strip_prefix('[').and_then(|inner| inner.strip_suffix(']')).unwrap_or(address);
     let is_address = address == "host-gateway" || address.parse::<IpAddr>().is_ok();
     (!name.is_empty() && is_address).then(|| format!("{name}:{address}"))

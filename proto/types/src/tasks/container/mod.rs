@@ -6,7 +6,7 @@ use crate::Labels;
 
 pub use engine_option::{Device, EngineOption, Setting, is_profile_name};
 
-/// What a task runs in.
+/// The container in which a task runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Container {
     /// A Docker container.
@@ -18,17 +18,17 @@ pub enum Container {
 pub struct Docker {
     /// The image, with its tag.
     pub image: String,
-    /// Whether the image is pulled although it is here.
+    /// Whether the engine pulls the image even if it already has it.
     pub force_pull: bool,
     /// The network.
     pub network: Network,
-    /// Ports of the container made reachable on the agent; bridge and named networks only.
+    /// The container's ports that are published on the agent. They only apply to bridge and named networks.
     pub port_mappings: Vec<PortMapping>,
-    /// Whether the container gets the rights of the machine.
+    /// Whether the container runs in Docker's privileged mode.
     pub privileged: bool,
-    /// Replaces the image's entrypoint.
+    /// The entrypoint that replaces the image's own.
     pub entrypoint: Option<Vec<String>>,
-    /// Mounts.
+    /// The directories, files and volumes that are mounted in the container.
     pub volumes: Vec<Mount>,
     /// Labels on the container, besides Proffer's own.
     pub labels: Labels,
@@ -36,42 +36,43 @@ pub struct Docker {
     pub hostname: Option<String>,
     /// Further options of the engine.
     pub options: Vec<EngineOption>,
-    /// Credentials of registries, as Docker's `config.json` has them; none: those of the sandbox or the agent.
+    /// The credentials for image registries, in the form of Docker's `config.json`. Without them, the agent uses those
+    /// in the sandbox, or else its own.
     pub credentials: Option<String>,
-    /// Sources of volumes that must exist. Other absolute ones are created as directories if they are missing.
+    /// The mount sources that must already exist. Any other missing absolute path is created as a directory.
     pub required_sources: Vec<String>,
 }
 
-/// Stands before the id of another task of the same framework and agent that runs in a container, where Docker expects
-/// `container:NAME`: as the name of a network, and as the value of the option `ipc`.
+/// The prefix with which a container joins the network or IPC namespace of another task, as in `task:ID`. It replaces
+/// Docker's `container:NAME`. The other task must be a container of the same framework on the same agent.
 pub const OF_TASK: &str = "task:";
 
 /// A network of a container.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Network {
-    /// The agent's own.
+    /// The container uses the network of the agent's machine.
     #[default]
     Host,
     /// The engine's bridge.
     Bridge,
-    /// None.
+    /// The container has no network.
     None,
     /// A network of the engine with this name.
     Named(String),
 }
 
-/// A port of a container made reachable on the agent.
+/// A container's port that is published on the agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PortMapping {
-    /// On the agent; it must be among the task's port resources.
+    /// The port on the agent. It must be among the task's port resources.
     pub host_port: u16,
-    /// In the container.
+    /// The port in the container.
     pub container_port: u16,
-    /// How.
+    /// The transport protocol.
     pub protocol: Protocol,
 }
 
-/// A transport.
+/// A transport protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Protocol {
     /// TCP.
@@ -81,10 +82,11 @@ pub enum Protocol {
     Udp,
 }
 
-/// A directory or file of the agent, or a volume of the engine, in a container.
+/// A mount of the agent's directory or file, or of the engine's volume, into a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mount {
-    /// An absolute path on the agent; a relative one is in the sandbox; a name without slash is a volume of the engine.
+    /// The source of the mount. An absolute path is on the agent, and a relative path is in the sandbox. A name without
+    /// a slash is a volume of the engine.
     pub source: String,
     /// An absolute path in the container.
     pub container_path: String,
