@@ -8,14 +8,14 @@ use proto_types::{
 use std::{collections::VecDeque, time::Duration};
 
 /// The agent takes work again this long after a failed launch. Only another launch can show that the fault has passed.
-const TRIAL_AFTER: Duration = Duration::from_secs(15);
+const RETRY_LAUNCH_AFTER: Duration = Duration::from_secs(15);
 
 /// The time between two lookups of an unknown user.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long the agent remembers an unknown user or an oversized image after the last failed launch. The condition has
 /// to expire, because no task may ever need that user or image again.
-const LASTING_FAULT_KEPT: Duration = Duration::from_secs(600);
+const LASTING_FAULT_RETENTION: Duration = Duration::from_secs(600);
 
 /// The maximum number of faults from launches. The same limit applies to [`Conditions::large_images`].
 const SUBJECTS_MAX: usize = 16;
@@ -25,13 +25,13 @@ pub(crate) struct Conditions {
     checked: Vec<AgentCondition>,
     /// Why the journal cannot be written.
     pub(crate) unwritable: Option<AgentCondition>,
-    of_launches: Vec<OfLaunch>,
+    launch_faults: Vec<LaunchFault>,
     /// The images that have failed once for lack of disk space, the newest first.
     large_images: VecDeque<String>,
 }
 
 #[derive(Debug)]
-struct OfLaunch {
+struct LaunchFault {
     condition: AgentCondition,
     until: Monotonic,
     /// When to look the user up again. It is only set for an unknown user.
@@ -43,16 +43,16 @@ impl Conditions {
     pub(crate) fn list(&self) -> Vec<AgentCondition> {
         // A full disk is the likely cause of any other fault that stops all work, so such faults are left out.
         let is_full = has(&self.checked, ConditionKind::DiskFull);
-        let others = self.unwritable.iter().chain(self.of_launches.iter().map(|found| &found.condition));
-        let mut all = self.checked.clone();
+        let others = self.unwritable.iter().chain(self.launch_faults.iter().map(|fault| &fault.condition));
+        let mut conditions = self.checked.clone();
         for other in others.filter(|other| !(is_full && other.kind.stops_all_work())) {
-            if !all.iter().any(|one| one.is_same(other)) {
-                all.push(other.clone());
+            if !conditions.iter().any(|listed| listed.is_same(other)) {
+                conditions.push(other.clone());
             }
         }
-        all.sort_by_key(|condition| condition.kind);
-        all.truncate(AgentCondition::COUNT_MAX);
-        all
+        conditions.sort_by_key(|condition| condition.kind);
+        conditions.truncate(AgentCondition::COUNT_MAX);
+        conditions
     }
 
     pub(crate) fn is_disk_full(&self) -> bool {
@@ -66,27 +66,31 @@ impl Conditions {
         }
         let is_user = condition.kind == ConditionKind::UnknownUser;
         let until = now
-            + if is_user || condition.kind == ConditionKind::ImageTooLarge { LASTING_FAULT_KEPT } else { TRIAL_AFTER };
-        if let Some(known) = self.of_launches.iter_mut().find(|found| found.condition.is_same(&condition)) {
+            + if is_user || condition.kind == ConditionKind::ImageTooLarge {
+                LASTING_FAULT_RETENTION
+            } else {
+                RETRY_LAUNCH_AFTER
+            };
+        if let Some(known) = self.launch_faults.iter_mut().find(|fault| fault.condition.is_same(&condition)) {
             known.until = until;
             return condition;
         }
-        if self.of_launches.len() >= SUBJECTS_MAX
-            && let Some(oldest) = self.of_launches.iter().position(|found| !found.condition.subject.is_empty())
+        if self.launch_faults.len() >= SUBJECTS_MAX
+            && let Some(oldest) = self.launch_faults.iter().position(|fault| !fault.condition.subject.is_empty())
         {
-            self.of_launches.remove(oldest);
+            self.launch_faults.remove(oldest);
         }
         let next_lookup = is_user.then(|| now + LOOKUP_INTERVAL);
-        self.of_launches.push(OfLaunch { condition: condition.clone(), until, next_lookup });
+        self.launch_faults.push(LaunchFault { condition: condition.clone(), until, next_lookup });
         condition
     }
 
     /// Whether an image counts as too large. It does if it fails again after its first condition has expired, because
     /// the agent has tried to free disk space in the meantime.
     fn is_too_large(&mut self, fault: &AgentCondition) -> bool {
-        let mut of_image =
-            self.of_launches.iter().map(|found| &found.condition).filter(|one| one.subject == fault.subject);
-        if let Some(known) = of_image.find(|one| one.kind != ConditionKind::UnknownUser) {
+        let launch_conditions = self.launch_faults.iter().map(|recorded| &recorded.condition);
+        let mut of_image = launch_conditions.filter(|condition| condition.subject == fault.subject);
+        if let Some(known) = of_image.find(|condition| condition.kind != ConditionKind::UnknownUser) {
             return known.kind == ConditionKind::ImageTooLarge;
         }
         if let Some(index) = self.large_images.iter().position(|image| *image == fault.subject) {
@@ -130,21 +134,22 @@ impl Agent {
 
     pub(crate) fn review_conditions(&mut self) {
         let now = self.now.monotonic;
-        if self.conditions.of_launches.iter().any(|found| found.until <= now) {
-            self.change_conditions(|conditions| conditions.of_launches.retain(|found| now < found.until));
+        if self.conditions.launch_faults.iter().any(|fault| fault.until <= now) {
+            self.change_conditions(|conditions| conditions.launch_faults.retain(|fault| now < fault.until));
         }
-        for found in &mut self.conditions.of_launches {
-            if found.next_lookup.is_some_and(|due| due <= now) {
-                found.next_lookup = Some(now + LOOKUP_INTERVAL);
-                self.out.push(None, Body::LookUpUser { name: found.condition.subject.clone(), for_master: false });
+        for fault in &mut self.conditions.launch_faults {
+            if fault.next_lookup.is_some_and(|due| due <= now) {
+                fault.next_lookup = Some(now + LOOKUP_INTERVAL);
+                self.effect_queue
+                    .push(None, Body::LookUpUser { name: fault.condition.subject.clone(), for_master: false });
             }
         }
     }
 
     pub(crate) fn on_user_looked_up(&mut self, name: String, is_known: bool, for_master: bool) {
         if is_known {
-            let is_repaired = |found: &OfLaunch| found.next_lookup.is_some() && found.condition.subject == name;
-            self.change_conditions(|conditions| conditions.of_launches.retain(|found| !is_repaired(found)));
+            let is_repaired = |fault: &LaunchFault| fault.next_lookup.is_some() && fault.condition.subject == name;
+            self.change_conditions(|conditions| conditions.launch_faults.retain(|fault| !is_repaired(fault)));
         }
         // Only answer on a link that has asked. A new link may lead to a master of 0.4, which cannot read the answer.
         if for_master && self.link.as_ref().is_some_and(|link| link.asks_for_users) {
@@ -158,9 +163,9 @@ impl Agent {
         let before = self.conditions.list();
         let result = change(&mut self.conditions);
         let after = self.conditions.list();
-        self.touched |= before != after;
-        let is_news = before.len() != after.len() || before.iter().zip(&after).any(|(old, new)| !old.is_same(new));
-        if is_news && self.link.as_ref().is_some_and(|link| link.registration_state != RegistrationState::NotSent) {
+        self.view_changed |= before != after;
+        let has_changed = before.len() != after.len() || before.iter().zip(&after).any(|(old, new)| !old.is_same(new));
+        if has_changed && self.link.as_ref().is_some_and(|link| link.registration_state != RegistrationState::NotSent) {
             self.pong();
         }
         result

@@ -43,23 +43,23 @@ impl Agent {
         if forgotten {
             return None;
         }
-        let index = self.out.append(fact);
+        let index = self.effect_queue.append(fact);
         if self.breaks(Switch::SendBeforeJournal) { None } else { Some(index) }
     }
 
     /// Sends a message to the master. Without a link, the message is dropped.
     pub(crate) fn send_to_master(&mut self, after: Option<LogIndex>, message: FromAgent) {
         if let Some(link) = &self.link {
-            self.out.push(after, Body::ToMaster(link.id, message));
+            self.effect_queue.push(after, Body::ToMaster(link.id, message));
         }
     }
 
     pub(crate) fn send_to_executor(&mut self, after: Option<LogIndex>, connection: ConnectionId, message: ToExecutor) {
-        self.out.push(after, Body::ToExecutor(connection, message));
+        self.effect_queue.push(after, Body::ToExecutor(connection, message));
     }
 
     pub(crate) fn close_link(&mut self, link: LinkId, why: crate::Closed) {
-        self.out.push(None, Body::CloseLink(link, why));
+        self.effect_queue.push(None, Body::CloseLink(link, why));
     }
 
     pub(crate) fn breaks(&self, switch: Switch) -> bool {
@@ -68,25 +68,25 @@ impl Agent {
 
     /// Sends the changed tasks, the changed executors and the agent's own view to the read model.
     pub(crate) fn publish(&mut self) {
-        for key in std::mem::take(&mut self.frameworks.touched_tasks) {
+        for key in std::mem::take(&mut self.frameworks.changed_tasks) {
             let (after, change) = match self.frameworks.task(&key) {
                 Some(task) => (task.written, Change::Task(key, Box::new(task.view()))),
                 None => (None, Change::TaskForgotten(key)),
             };
-            self.out.push(after, Body::Changed(change));
-            self.touched = true;
+            self.effect_queue.push(after, Body::Changed(change));
+            self.view_changed = true;
         }
-        for (framework, id) in std::mem::take(&mut self.frameworks.touched_executors) {
+        for (framework, id) in std::mem::take(&mut self.frameworks.changed_executors) {
             let change = match self.frameworks.executor(&framework, &id) {
                 Some(executor) => Change::Executor(framework, id, executor.view()),
                 None => Change::ExecutorEnded(framework, id),
             };
-            self.out.push(None, Body::Changed(change));
-            self.touched = true;
+            self.effect_queue.push(None, Body::Changed(change));
+            self.view_changed = true;
         }
-        if std::mem::take(&mut self.touched) {
+        if std::mem::take(&mut self.view_changed) {
             let view = self.view();
-            self.out.push(None, Body::Changed(Change::Agent(Box::new(view))));
+            self.effect_queue.push(None, Body::Changed(Change::Agent(Box::new(view))));
         }
     }
 

@@ -30,12 +30,12 @@ pub(crate) struct Framework {
 /// All frameworks with the resources that they use. It also tracks the changes that the read model has not got yet.
 #[derive(Debug, Default)]
 pub(crate) struct Frameworks {
-    pub(crate) all: BTreeMap<FrameworkId, Framework>,
+    pub(crate) by_id: BTreeMap<FrameworkId, Framework>,
     /// The resources of the live tasks and the custom executors. Reservations that were made at run time are ignored
     /// here, because only the master tracks them.
     pub(crate) used: Resources,
-    pub(crate) touched_tasks: BTreeSet<TaskKey>,
-    pub(crate) touched_executors: BTreeSet<(FrameworkId, ExecutorId)>,
+    pub(crate) changed_tasks: BTreeSet<TaskKey>,
+    pub(crate) changed_executors: BTreeSet<(FrameworkId, ExecutorId)>,
     /// The live tasks that have GPUs.
     pub(crate) with_gpus: BTreeSet<TaskKey>,
     pub(crate) cores: CoreLoad,
@@ -46,32 +46,32 @@ pub(crate) struct Frameworks {
 
 impl Frameworks {
     pub(crate) fn task(&self, key: &TaskKey) -> Option<&Task> {
-        self.all.get(&key.framework)?.tasks.get(&key.task)
+        self.by_id.get(&key.framework)?.tasks.get(&key.task)
     }
 
     /// Returns the task for a change, and marks it for the read model.
     pub(crate) fn change_task(&mut self, key: &TaskKey) -> Option<&mut Task> {
-        let task = self.all.get_mut(&key.framework)?.tasks.get_mut(&key.task)?;
-        if !self.touched_tasks.contains(key) {
-            self.touched_tasks.insert(key.clone());
+        let task = self.by_id.get_mut(&key.framework)?.tasks.get_mut(&key.task)?;
+        if !self.changed_tasks.contains(key) {
+            self.changed_tasks.insert(key.clone());
         }
         Some(task)
     }
 
     pub(crate) fn executor(&self, framework: &FrameworkId, executor: &ExecutorId) -> Option<&Executor> {
-        self.all.get(framework)?.executors.get(executor)
+        self.by_id.get(framework)?.executors.get(executor)
     }
 
     /// Returns the executor for a change, and marks it for the read model.
     pub(crate) fn change_executor(&mut self, framework: &FrameworkId, executor: &ExecutorId) -> Option<&mut Executor> {
-        let found = self.all.get_mut(framework)?.executors.get_mut(executor)?;
-        self.touched_executors.insert((framework.clone(), executor.clone()));
+        let found = self.by_id.get_mut(framework)?.executors.get_mut(executor)?;
+        self.changed_executors.insert((framework.clone(), executor.clone()));
         Some(found)
     }
 
     /// Adds a task. Unless it has ended, it counts towards the used resources, and is added to its executor.
     pub(crate) fn insert_task(&mut self, key: &TaskKey, task: Task) {
-        let framework = self.all.entry(key.framework.clone()).or_default();
+        let framework = self.by_id.entry(key.framework.clone()).or_default();
         if !task.is_over() {
             if let Some(group) = task.group {
                 self.members.entry(group).or_default().insert(key.clone());
@@ -88,7 +88,7 @@ impl Frameworks {
             }
         }
         framework.tasks.insert(key.task.clone(), task);
-        self.touched_tasks.insert(key.clone());
+        self.changed_tasks.insert(key.clone());
     }
 
     pub(crate) fn unindex(&mut self, key: &TaskKey) {
@@ -103,37 +103,37 @@ impl Frameworks {
 
     pub(crate) fn insert_executor(&mut self, framework: &FrameworkId, executor: Executor) {
         let id = executor.info.id.clone();
-        let known = self.all.entry(framework.clone()).or_default();
+        let known = self.by_id.entry(framework.clone()).or_default();
         self.used.add(&executor.info.resources.as_registered());
         if let Some(old) = known.executors.insert(id.clone(), executor) {
             self.used = self.used.minus(&old.info.resources.as_registered());
         }
-        self.touched_executors.insert((framework.clone(), id));
+        self.changed_executors.insert((framework.clone(), id));
     }
 
     pub(crate) fn remove_executor(&mut self, framework: &FrameworkId, executor: &ExecutorId) -> Option<Executor> {
-        let known = self.all.get_mut(framework)?;
+        let known = self.by_id.get_mut(framework)?;
         let removed = known.executors.remove(executor)?;
         self.used = self.used.minus(&removed.info.resources.as_registered());
-        self.touched_executors.insert((framework.clone(), executor.clone()));
+        self.changed_executors.insert((framework.clone(), executor.clone()));
         Some(removed)
     }
 
     pub(crate) fn all_executors(&self) -> Vec<(FrameworkId, ExecutorId)> {
-        let of = |(framework, known): (&FrameworkId, &Framework)| {
+        let executors_of = |(framework, known): (&FrameworkId, &Framework)| {
             known.executors.keys().map(|id| (framework.clone(), id.clone())).collect::<Vec<_>>()
         };
-        self.all.iter().flat_map(of).collect()
+        self.by_id.iter().flat_map(executors_of).collect()
     }
 
     /// Unmarks the tasks and executors that no longer exist. After a replay of the journal, the read model has never
     /// heard of them.
-    pub(crate) fn untouch_absent(&mut self) {
-        let all = &self.all;
-        self.touched_tasks
-            .retain(|key| all.get(&key.framework).is_some_and(|known| known.tasks.contains_key(&key.task)));
-        self.touched_executors
-            .retain(|(framework, id)| all.get(framework).is_some_and(|known| known.executors.contains_key(id)));
+    pub(crate) fn unmark_removed(&mut self) {
+        let frameworks = &self.by_id;
+        self.changed_tasks
+            .retain(|key| frameworks.get(&key.framework).is_some_and(|known| known.tasks.contains_key(&key.task)));
+        self.changed_executors
+            .retain(|(framework, id)| frameworks.get(framework).is_some_and(|known| known.executors.contains_key(id)));
     }
 
     pub(crate) fn new_group(&mut self) -> GroupId {
@@ -142,15 +142,15 @@ impl Frameworks {
     }
 
     /// Removes a framework that has no tasks and no executors left.
-    pub(crate) fn trim(&mut self, id: &FrameworkId) {
-        if self.all.get(id).is_some_and(|framework| framework.executors.is_empty() && framework.tasks.is_empty()) {
-            self.all.remove(id);
+    pub(crate) fn remove_if_empty(&mut self, id: &FrameworkId) {
+        if self.by_id.get(id).is_some_and(|framework| framework.executors.is_empty() && framework.tasks.is_empty()) {
+            self.by_id.remove(id);
         }
     }
 
     pub(crate) fn select(&self, wanted: impl Fn(&Task) -> bool) -> Vec<TaskKey> {
         let mut keys = Vec::new();
-        for (id, framework) in &self.all {
+        for (id, framework) in &self.by_id {
             for (task_id, task) in &framework.tasks {
                 if wanted(task) {
                     keys.push(TaskKey { framework: id.clone(), task: task_id.clone() });

@@ -25,7 +25,7 @@ impl Agent {
         self.check_gpus(&mut violations);
         self.check_cores(&mut violations);
         self.check_connections(&mut violations);
-        for (id, framework) in &self.frameworks.all {
+        for (id, framework) in &self.frameworks.by_id {
             self.check_framework_state(id, framework, &mut violations);
             check_tasks(id, framework, &mut violations);
             check_executors(id, framework, &mut violations);
@@ -35,7 +35,7 @@ impl Agent {
 
     fn check_used(&self, violations: &mut Vec<Violation>) {
         let mut used = Resources::default();
-        for framework in self.frameworks.all.values() {
+        for framework in self.frameworks.by_id.values() {
             for task in framework.tasks.values().filter(|task| !task.is_over()) {
                 used.add(&task.info.as_ref().map(|info| info.resources.as_registered()).unwrap_or_default());
             }
@@ -65,8 +65,10 @@ impl Agent {
 
     fn check_cores(&self, violations: &mut Vec<Violation>) {
         let mut load = CoreLoad::default();
-        let tasks = self.frameworks.all.values().flat_map(|framework| framework.tasks.values());
-        tasks.filter_map(|task| task.info.as_deref()).for_each(|info| load.add(info));
+        let tasks = self.frameworks.by_id.values().flat_map(|framework| framework.tasks.values());
+        for info in tasks.filter_map(|task| task.info.as_deref()) {
+            load.add(info);
+        }
         if load != self.frameworks.cores {
             let detail = format!("the tasks have {load:?}, the index has {:?}", self.frameworks.cores);
             violations.push(Violation { rule: "the load of cores matches the tasks", detail });

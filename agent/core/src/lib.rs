@@ -80,18 +80,18 @@ pub struct Agent {
     wiping: BTreeSet<VolumeId>,
     in_transfer: BTreeSet<VolumeId>,
     timers: Timers,
-    out: EffectQueue,
+    effect_queue: EffectQueue,
     /// The number of executor starts since the agent's process started.
     starts: u64,
     /// Whether the agent is stopping all its tasks and executors.
-    ending: bool,
+    is_stopping: bool,
     /// Whether the agent was restarted with fewer resources than its tasks and executors use.
     shrunk: bool,
     last_ping: u64,
     conditions: conditions::Conditions,
     was_refused_as_copy: bool,
     /// Whether the read model needs a new [`AgentView`].
-    touched: bool,
+    view_changed: bool,
 }
 
 impl Agent {
@@ -130,13 +130,13 @@ impl Agent {
         self.advance_chains();
         self.register_if_ready();
         self.publish();
-        effects.append(&mut self.out.effects);
+        effects.append(&mut self.effect_queue.effects);
     }
 
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.frameworks
-            .all
+            .by_id
             .values()
             .all(|framework| framework.executors.is_empty() && framework.tasks.values().all(tasks::Task::is_over))
     }

@@ -115,8 +115,10 @@ impl Agent {
             ToAgent::ControlTask(framework, control) => self.on_control_task(&framework, control),
             ToAgent::WipeVolumes(volumes) => self.on_wipe(volumes),
             ToAgent::LookUpUser(name) => {
-                self.link.iter_mut().for_each(|link| link.asks_for_users = true);
-                self.out.push(None, Body::LookUpUser { name, for_master: true });
+                if let Some(link) = &mut self.link {
+                    link.asks_for_users = true;
+                }
+                self.effect_queue.push(None, Body::LookUpUser { name, for_master: true });
             }
         }
     }
@@ -140,7 +142,7 @@ impl Agent {
         if epoch > self.epoch {
             self.epoch = epoch;
             self.append(Fact::EpochSeen(epoch));
-            self.touched = true;
+            self.view_changed = true;
         }
     }
 
@@ -163,7 +165,7 @@ impl Agent {
             link.registration_state = RegistrationState::Accepted;
             link.master_timeout = master_timeout;
         }
-        self.touched = true;
+        self.view_changed = true;
         self.reset_master_timeout();
         self.was_refused_as_copy = false;
         // A master before 0.5 only learns of a full disk from a pong.
@@ -190,10 +192,10 @@ impl Agent {
     /// Stops all frameworks, because an operator has marked the agent as gone. When no task or executor is left, the
     /// agent asks for a new id on its next link.
     fn abandon(&mut self) {
-        let frameworks: Vec<_> = self.frameworks.all.keys().cloned().collect();
+        let frameworks: Vec<_> = self.frameworks.by_id.keys().cloned().collect();
         self.append(Fact::Abandoned);
         self.id = None;
-        self.touched = true;
+        self.view_changed = true;
         for framework in frameworks {
             self.on_shutdown_framework(&framework, FrameworkState::Abandoned);
         }
@@ -202,9 +204,11 @@ impl Agent {
     /// Registers on a new link. An agent that is gone first waits until its old tasks and executors have ended, because
     /// the master assumes that a new agent is idle, and offers all its resources.
     pub(crate) fn register_if_ready(&mut self) {
-        let left = self.is_gone() && !self.frameworks.all.is_empty();
-        let Some(link) =
-            self.link.as_mut().filter(|link| link.registration_state == RegistrationState::NotSent && !left)
+        let has_abandoned_work = self.is_gone() && !self.frameworks.by_id.is_empty();
+        let Some(link) = self
+            .link
+            .as_mut()
+            .filter(|link| link.registration_state == RegistrationState::NotSent && !has_abandoned_work)
         else {
             return;
         };
@@ -218,7 +222,7 @@ impl Agent {
         let mut tasks = Vec::new();
         let mut executors = Vec::new();
         let mut written = None;
-        for (id, framework) in &self.frameworks.all {
+        for (id, framework) in &self.frameworks.by_id {
             for (task_id, task) in &framework.tasks {
                 written = written.max(task.written);
                 let unacknowledged = if self.breaks(Switch::DropTailOnReconnect) {
@@ -257,7 +261,7 @@ impl Agent {
         };
         self.send_to_master(written, FromAgent::Register(Box::new(registration)));
         for key in self.frameworks.select(|task| !task.unacknowledged.is_empty()) {
-            self.arm_retry(&key, true);
+            self.schedule_retry(&key, true);
         }
     }
 
@@ -272,7 +276,7 @@ impl Agent {
         self.timers.cancel(link.timer);
         self.forget_chains();
         self.forget_held_launches();
-        self.touched = true;
+        self.view_changed = true;
         Some(link.id)
     }
 }

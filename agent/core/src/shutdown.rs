@@ -7,13 +7,13 @@ use std::time::Duration;
 impl Agent {
     /// Stops a framework's tasks and executors. The agent still sends their updates, unless the framework is abandoned.
     pub(crate) fn on_shutdown_framework(&mut self, framework: &FrameworkId, framework_state: FrameworkState) {
-        let Some(known) = self.frameworks.all.get_mut(framework) else { return };
-        let begun = known.state != FrameworkState::Active;
+        let Some(known) = self.frameworks.by_id.get_mut(framework) else { return };
+        let was_shutting_down = known.state != FrameworkState::Active;
         known.state = known.state.max(framework_state);
         if framework_state == FrameworkState::Abandoned {
             self.forget_ended_tasks(framework);
         }
-        if begun {
+        if was_shutting_down {
             return;
         }
         self.append(Fact::FrameworkShutDown(framework.clone()));
@@ -21,8 +21,8 @@ impl Agent {
     }
 
     pub(crate) fn on_end_all(&mut self) {
-        self.ending = true;
-        let frameworks: Vec<FrameworkId> = self.frameworks.all.keys().cloned().collect();
+        self.is_stopping = true;
+        let frameworks: Vec<FrameworkId> = self.frameworks.by_id.keys().cloned().collect();
         for framework in frameworks {
             self.shut_down_framework(&framework, Reason::TaskKilledDuringLaunch);
         }
@@ -30,7 +30,7 @@ impl Agent {
 
     fn shut_down_framework(&mut self, framework: &FrameworkId, reason: Reason) {
         // An abandoned framework is already removed if it had only ended tasks.
-        let Some(known) = self.frameworks.all.get(framework) else { return };
+        let Some(known) = self.frameworks.by_id.get(framework) else { return };
         let executors: Vec<ExecutorId> = known.executors.keys().cloned().collect();
         let tasks: Vec<TaskKey> = known
             .tasks
@@ -64,7 +64,7 @@ impl Agent {
         match executor.phase {
             Phase::Connected(connection) => {
                 let limit = self.config.shutdown_grace + self.longest_grace(framework, id);
-                let known = self.frameworks.all.get(framework);
+                let known = self.frameworks.by_id.get(framework);
                 let is_removed = known.is_some_and(|known| known.state == FrameworkState::ShutDown);
                 let message =
                     if is_removed { ToExecutor::FrameworkRemoved } else { ToExecutor::Shutdown { grace: None } };
@@ -95,7 +95,7 @@ impl Agent {
 
     /// Forgets the ended tasks of an abandoned framework, because no master will acknowledge their updates.
     fn forget_ended_tasks(&mut self, framework: &FrameworkId) {
-        let Some(known) = self.frameworks.all.get(framework) else { return };
+        let Some(known) = self.frameworks.by_id.get(framework) else { return };
         let over: Vec<_> = known
             .tasks
             .iter()
@@ -109,7 +109,7 @@ impl Agent {
 impl Agent {
     /// Continues a framework's shutdown that an earlier run of the agent has begun.
     pub(crate) fn resume_shutdown(&mut self, framework: &FrameworkId) {
-        let Some(known) = self.frameworks.all.get(framework) else { return };
+        let Some(known) = self.frameworks.by_id.get(framework) else { return };
         let framework_state = known.state;
         if framework_state == FrameworkState::Abandoned {
             self.forget_ended_tasks(framework);
@@ -117,6 +117,6 @@ impl Agent {
         if framework_state != FrameworkState::Active {
             self.shut_down_framework(framework, Reason::FrameworkRemoved);
         }
-        self.frameworks.trim(framework);
+        self.frameworks.remove_if_empty(framework);
     }
 }

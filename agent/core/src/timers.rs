@@ -31,13 +31,13 @@ impl TimerKey {
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
     due: BTreeMap<TimerKey, Timer>,
-    set: u64,
+    created: u64,
 }
 
 impl Timers {
     pub(crate) fn set(&mut self, when: Monotonic, timer: Timer) -> TimerKey {
-        self.set += 1;
-        let key = TimerKey(when, self.set);
+        self.created += 1;
+        let key = TimerKey(when, self.created);
         self.due.insert(key, timer);
         key
     }

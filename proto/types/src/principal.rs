@@ -37,8 +37,8 @@ impl Kind {
     /// The kind of this name, in any letter case.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
-        let all = [Self::Anonymous, Self::User, Self::Service, Self::Agent, Self::Master, Self::Task];
-        all.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(name))
+        let kinds = [Self::Anonymous, Self::User, Self::Service, Self::Agent, Self::Master, Self::Task];
+        kinds.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(name))
     }
 
     /// Whether principals of this kind join the cluster and have certificates.

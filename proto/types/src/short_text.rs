@@ -100,14 +100,14 @@ mod tests {
     fn texts_of_every_length_read_hash_and_order_like_str() {
         let ends = ["", "a", "b", "é", "\0", "-z"];
         let texts: Vec<String> = (0..18).flat_map(|length| ends.map(|end| "a".repeat(length) + end)).collect();
-        for one in &texts {
-            let short = ShortText::from(one.as_str());
-            assert_eq!(&*short, one);
+        for text in &texts {
+            let short = ShortText::from(text.as_str());
+            assert_eq!(&*short, text);
             let hasher = BuildHasherDefault::<DefaultHasher>::default();
-            assert_eq!(hasher.hash_one(&short), hasher.hash_one(one));
+            assert_eq!(hasher.hash_one(&short), hasher.hash_one(text));
             for other in &texts {
                 let theirs = ShortText::from(other.as_str());
-                assert_eq!((short.cmp(&theirs), short == theirs), (one.cmp(other), one == other));
+                assert_eq!((short.cmp(&theirs), short == theirs), (text.cmp(other), text == other));
             }
         }
     }

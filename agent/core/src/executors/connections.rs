@@ -124,17 +124,17 @@ impl Agent {
         connection: ConnectionId,
         framework: &FrameworkId,
         id: &ExecutorId,
-        has: Vec<TaskId>,
+        reported: Vec<TaskId>,
     ) {
-        let has: BTreeSet<TaskId> = has.into_iter().collect();
+        let reported: BTreeSet<TaskId> = reported.into_iter().collect();
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
-        let ending = matches!(executor.phase, Phase::ShuttingDown(_));
+        let is_shutting_down = matches!(executor.phase, Phase::ShuttingDown(_));
         let key = |task: &TaskId| TaskKey { framework: framework.clone(), task: task.clone() };
-        let surplus: Vec<TaskId> = has.iter().filter(|task| !executor.tasks.contains(*task)).cloned().collect();
+        let surplus: Vec<TaskId> = reported.iter().filter(|task| !executor.tasks.contains(*task)).cloned().collect();
         let held: Vec<TaskKey> = executor.tasks.iter().map(key).collect();
-        let missing: Vec<TaskKey> = executor.tasks.iter().filter(|task| !has.contains(*task)).map(key).collect();
+        let missing: Vec<TaskKey> = executor.tasks.iter().filter(|task| !reported.contains(*task)).map(key).collect();
         for key in &held {
-            if has.contains(&key.task)
+            if reported.contains(&key.task)
                 && let Some(task) = self.frameworks.change_task(key)
                 && task.delivery == Delivery::Queued
             {
@@ -144,7 +144,7 @@ impl Agent {
         if !surplus.is_empty() {
             self.send_to_executor(None, connection, ToExecutor::Kill { tasks: surplus, policy: KillPolicy::UNDRAINED });
         }
-        if ending {
+        if is_shutting_down {
             self.send_to_executor(None, connection, ToExecutor::Shutdown { grace: None });
             return;
         }
@@ -155,14 +155,14 @@ impl Agent {
     /// Shuts a newly connected executor down if its framework or the agent is stopping. Otherwise, an idle built-in
     /// executor gets its idle timeout.
     fn resume_executor(&mut self, framework: &FrameworkId, id: &ExecutorId) {
-        let framework_state = self.frameworks.all.get(framework).map_or(FrameworkState::Active, |known| known.state);
-        if framework_state != FrameworkState::Active || self.ending {
+        let framework_state = self.frameworks.by_id.get(framework).map_or(FrameworkState::Active, |known| known.state);
+        if framework_state != FrameworkState::Active || self.is_stopping {
             self.shut_down_executor(framework, id);
         }
         self.on_task_over(framework, id);
     }
 
     pub(crate) fn close_executor(&mut self, connection: ConnectionId, why: ExecutorCloseReason) {
-        self.out.push(None, Body::CloseExecutor(connection, why));
+        self.effect_queue.push(None, Body::CloseExecutor(connection, why));
     }
 }

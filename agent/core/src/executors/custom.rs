@@ -5,11 +5,14 @@ use proto_types::{ExecutorId, FrameworkId, KillPolicy, TaskId, TaskKey, TaskStat
 
 impl Agent {
     fn takes_launches(&self, framework: &FrameworkId) -> bool {
-        !self.ending && self.frameworks.all.get(framework).is_none_or(|known| known.state == FrameworkState::Active)
+        !self.is_stopping
+            && self.frameworks.by_id.get(framework).is_none_or(|known| known.state == FrameworkState::Active)
     }
 
     pub(crate) fn on_shutdown_executor(&mut self, framework: &FrameworkId, id: &ExecutorId) {
-        let Some(executor) = self.frameworks.executor(framework, id).filter(|one| !one.is_built_in()) else { return };
+        let Some(executor) = self.frameworks.executor(framework, id).filter(|executor| !executor.is_built_in()) else {
+            return;
+        };
         let held = executor.held.iter().flat_map(|order| &order.launch.tasks);
         let held: Vec<_> = held.map(|task| TaskKey { framework: framework.clone(), task: task.id.clone() }).collect();
         for key in held.into_iter().chain(self.tasks_of(framework, id)) {
@@ -38,7 +41,7 @@ impl Agent {
     /// Reports a task of a held launch as killed, together with its group. Returns false if no held launch has the
     /// task.
     pub(crate) fn kill_held(&mut self, key: &TaskKey, reason: Reason, message: &str) -> bool {
-        let Some(known) = self.frameworks.all.get_mut(&key.framework) else { return false };
+        let Some(known) = self.frameworks.by_id.get_mut(&key.framework) else { return false };
         let mut killed = Vec::new();
         for (id, executor) in &mut known.executors {
             for AgentLaunch { role, launch, .. } in &mut executor.held {
@@ -58,8 +61,11 @@ impl Agent {
     /// Drops the held launches when the link ends. The next registration does not list their tasks, so they must not
     /// start afterwards.
     pub(crate) fn forget_held_launches(&mut self) {
-        let executors = self.frameworks.all.values_mut().flat_map(|known| known.executors.values_mut());
-        executors.for_each(|executor| executor.held.clear());
+        for known in self.frameworks.by_id.values_mut() {
+            for executor in known.executors.values_mut() {
+                executor.held.clear();
+            }
+        }
     }
 
     /// Takes the launches that wait for this executor's exit. If the framework or the agent is stopping, they are
@@ -68,7 +74,9 @@ impl Agent {
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return Vec::new() };
         let mut held = std::mem::take(&mut executor.held);
         if !self.takes_launches(framework) {
-            held.drain(..).for_each(|order| self.launch(order));
+            for order in held.drain(..) {
+                self.launch(order);
+            }
         }
         held
     }

@@ -49,7 +49,7 @@ impl Agent {
         if !start.gpus.is_empty() {
             self.set_gpu_variables(&mut start.info.command.environment, &start.gpus, false);
         }
-        self.out.push(written, Body::StartExecutor(Box::new(start)));
+        self.effect_queue.push(written, Body::StartExecutor(Box::new(start)));
         self.set_phase(framework, id, Phase::Starting, Some(self.config.registration_timeout));
     }
 
@@ -75,7 +75,7 @@ impl Agent {
         for key in self.tasks_of(framework, id) {
             let Some(task) = self.frameworks.change_task(&key) else { continue };
             task.number = 0;
-            task.outlived = true;
+            task.is_from_earlier_start = true;
             if task.delivery == Delivery::Sent {
                 task.delivery = Delivery::Orphaned;
             }
@@ -148,7 +148,7 @@ impl Agent {
         }
         let framework_id = framework.clone();
         let executor_id = id.clone();
-        self.out.push(None, Body::KillExecutor { framework: framework_id, executor: executor_id, token });
+        self.effect_queue.push(None, Body::KillExecutor { framework: framework_id, executor: executor_id, token });
         self.set_phase(framework, id, Phase::Killing, Some(self.config.shutdown_grace));
     }
 
@@ -213,8 +213,8 @@ impl Agent {
                 task.delivery = Delivery::Queued;
             }
         }
-        let framework_state = self.frameworks.all.get(framework).map_or(FrameworkState::Active, |known| known.state);
-        if tasks.is_empty() || framework_state != FrameworkState::Active || self.ending {
+        let framework_state = self.frameworks.by_id.get(framework).map_or(FrameworkState::Active, |known| known.state);
+        if tasks.is_empty() || framework_state != FrameworkState::Active || self.is_stopping {
             self.on_executor_dead(framework, id, "it was never started");
         } else {
             self.restart(framework, id);
@@ -293,12 +293,12 @@ impl Agent {
         fault: Option<(Reason, String)>,
         message: &str,
     ) {
-        let framework_state = self.frameworks.all.get(framework).map_or(FrameworkState::Active, |known| known.state);
+        let framework_state = self.frameworks.by_id.get(framework).map_or(FrameworkState::Active, |known| known.state);
         let (state, reason, why) = match fault {
             _ if framework_state != FrameworkState::Active => {
                 (TaskState::Killed, Reason::FrameworkRemoved, "the framework was removed".to_owned())
             }
-            _ if self.ending => (TaskState::Killed, Reason::AgentDisconnected, "the agent was stopped".to_owned()),
+            _ if self.is_stopping => (TaskState::Killed, Reason::AgentDisconnected, "the agent was stopped".to_owned()),
             Some((reason, why)) => (TaskState::Failed, reason, why),
             None => (TaskState::Failed, Reason::ExecutorTerminated, format!("the executor ended: {message}")),
         };
@@ -315,28 +315,30 @@ impl Agent {
             let message = message.to_owned();
             self.send_to_master(None, FromAgent::ExecutorExited { framework, executor, message });
         }
-        held.into_iter().for_each(|order| self.launch(order));
+        for order in held {
+            self.launch(order);
+        }
     }
 
     fn remove_executor(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         let Some(executor) = self.frameworks.remove_executor(framework, id) else { return };
         self.timers.cancel(executor.timer);
         self.append(Fact::ExecutorEnded { framework: framework.clone(), executor: id.clone() });
-        self.frameworks.trim(framework);
+        self.frameworks.remove_if_empty(framework);
     }
 
     /// Checks whether a connected built-in executor has run out of tasks. If so, it gets its idle timeout, or is shut
     /// down if its framework or the agent is stopping.
     pub(crate) fn on_task_over(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         // The framework or the executor may be missing, because a refused task ends without ever having an executor.
-        let Some(known) = self.frameworks.all.get(framework) else { return };
+        let Some(known) = self.frameworks.by_id.get(framework) else { return };
         let framework_state = known.state;
         let Some(executor) = known.executors.get(id) else { return };
         let Some(connection) = executor.connection() else { return };
         if !executor.is_built_in() || !executor.tasks.is_empty() || executor.timer.is_some() {
             return;
         }
-        if framework_state == FrameworkState::Active && !self.ending {
+        if framework_state == FrameworkState::Active && !self.is_stopping {
             self.set_phase(framework, id, Phase::Connected(connection), Some(self.config.idle_timeout));
         } else {
             self.send_to_executor(None, connection, ToExecutor::Shutdown { grace: None });

@@ -11,33 +11,33 @@ use crate::{Fact, LogIndex};
 pub struct Durability {
     written: u64,
     /// The last written record that needs a sync.
-    wanted: u64,
+    needs_sync: u64,
     /// The last record that is synced.
     synced: u64,
     /// The last record that the running sync covers, if a sync is running.
-    under_way: Option<u64>,
+    running_sync: Option<u64>,
 }
 
 impl Durability {
     pub fn wrote(&mut self, fact: &Fact) {
         self.written += 1;
         if fact.should_be_synced() {
-            self.wanted = self.written;
+            self.needs_sync = self.written;
         }
     }
 
     /// Returns whether the caller must start a sync now. Only one sync runs at a time, so all records that are written
     /// meanwhile share the next one.
     pub fn begin_sync(&mut self) -> bool {
-        let begin = self.under_way.is_none() && self.wanted > self.synced;
+        let begin = self.running_sync.is_none() && self.needs_sync > self.synced;
         if begin {
-            self.under_way = Some(self.written);
+            self.running_sync = Some(self.written);
         }
         begin
     }
 
     pub fn end_sync(&mut self) {
-        self.synced = self.synced.max(self.under_way.take().unwrap_or_default());
+        self.synced = self.synced.max(self.running_sync.take().unwrap_or_default());
     }
 
     /// Records that everything written so far is synced.
@@ -49,7 +49,7 @@ impl Durability {
     /// need that.
     #[must_use]
     pub fn safe(&self) -> LogIndex {
-        LogIndex(if self.wanted > self.synced { self.synced } else { self.written })
+        LogIndex(if self.needs_sync > self.synced { self.synced } else { self.written })
     }
 }
 

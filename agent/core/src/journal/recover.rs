@@ -52,14 +52,14 @@ impl Agent {
             wiping: BTreeSet::new(),
             in_transfer: BTreeSet::new(),
             timers: Timers::default(),
-            out: EffectQueue::default(),
+            effect_queue: EffectQueue::default(),
             starts: 0,
-            ending: false,
+            is_stopping: false,
             shrunk: false,
             last_ping: 0,
             conditions: Default::default(),
             was_refused_as_copy: false,
-            touched: true,
+            view_changed: true,
         };
         for fact in recovered.facts {
             agent.replay(fact);
@@ -70,9 +70,9 @@ impl Agent {
             agent.allow_for_lost_updates();
         }
         agent.resume(recovered.rebooted);
-        agent.frameworks.untouch_absent();
+        agent.frameworks.unmark_removed();
         agent.publish();
-        let effects = std::mem::take(&mut agent.out.effects);
+        let effects = std::mem::take(&mut agent.effect_queue.effects);
         (agent, effects)
     }
 
@@ -84,22 +84,24 @@ impl Agent {
             }
             Fact::Abandoned => {
                 self.id = None;
-                self.frameworks.all.values_mut().for_each(|framework| framework.state = FrameworkState::Abandoned);
+                for framework in self.frameworks.by_id.values_mut() {
+                    framework.state = FrameworkState::Abandoned;
+                }
             }
             Fact::EpochSeen(epoch) => self.epoch = self.epoch.max(epoch),
             Fact::ExecutorStarting(start) => self.replay_start(*start),
             Fact::ExecutorEnded { framework, executor } => {
                 self.frameworks.remove_executor(&framework, &executor);
-                self.frameworks.trim(&framework);
+                self.frameworks.remove_if_empty(&framework);
             }
             Fact::TaskLaunched(launch) => self.replay_launch(*launch),
             Fact::UpdateMade(update) => self.replay_update(*update),
             Fact::UpdateAcknowledged { key, sequence } => {
                 self.apply_acknowledgement(&key, sequence);
-                self.frameworks.trim(&key.framework);
+                self.frameworks.remove_if_empty(&key.framework);
             }
             Fact::FrameworkShutDown(framework) => {
-                if let Some(known) = self.frameworks.all.get_mut(&framework) {
+                if let Some(known) = self.frameworks.by_id.get_mut(&framework) {
                     known.state = known.state.max(FrameworkState::ShutDown);
                 }
             }
@@ -169,7 +171,7 @@ impl Agent {
     /// tasks that cannot have survived.
     fn resume(&mut self, rebooted: bool) {
         for key in self.frameworks.select(|task| !task.unacknowledged.is_empty()) {
-            self.arm_retry(&key, true);
+            self.schedule_retry(&key, true);
         }
         for (framework, id) in self.frameworks.all_executors() {
             if rebooted {
@@ -180,7 +182,7 @@ impl Agent {
             self.set_phase(&framework, &id, Phase::Disconnected, Some(self.config.reconnect_timeout));
             let Some(executor) = self.frameworks.executor(&framework, &id) else { continue };
             let token = executor.token.clone();
-            self.out.push(None, Body::WatchExecutor { framework, executor: id, token });
+            self.effect_queue.push(None, Body::WatchExecutor { framework, executor: id, token });
         }
         for key in self.frameworks.select(|task| !task.is_over()) {
             let Some(task) = self.frameworks.task(&key) else { continue };
@@ -189,7 +191,7 @@ impl Agent {
                 self.make_update(&key, TaskState::Failed, Reason::ExecutorTerminated, why);
             }
         }
-        let frameworks: Vec<FrameworkId> = self.frameworks.all.keys().cloned().collect();
+        let frameworks: Vec<FrameworkId> = self.frameworks.by_id.keys().cloned().collect();
         for framework in frameworks {
             self.resume_shutdown(&framework);
         }

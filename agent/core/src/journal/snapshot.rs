@@ -17,7 +17,7 @@ use std::{
 };
 
 /// The executor, role, user and group that the tasks of one launch record share.
-type Launched = (ExecutorId, Role, Option<String>, Option<GroupId>);
+type LaunchKey = (ExecutorId, Role, Option<String>, Option<GroupId>);
 
 impl Agent {
     /// Returns facts from which the agent's current state can be rebuilt.
@@ -27,7 +27,7 @@ impl Agent {
         for (framework, tasks) in self.forgotten.by_framework() {
             facts.push(Fact::TasksForgotten { framework, tasks });
         }
-        for (id, framework) in &self.frameworks.all {
+        for (id, framework) in &self.frameworks.by_id {
             framework_facts(id, framework, &mut facts);
         }
         match (self.id.clone(), self.cluster.clone(), AgentId::new("none")) {
@@ -53,9 +53,9 @@ fn framework_facts(id: &FrameworkId, framework: &Framework, facts: &mut Vec<Fact
     };
     facts.extend(framework.executors.values().map(starting));
     let active = framework.tasks.values().filter(|task| task.info.is_some());
-    let (outlived, present): (Vec<_>, Vec<_>) = active.partition(|task| task.outlived);
-    let orphaning: BTreeSet<_> = outlived.iter().map(|task| &task.executor).collect();
-    launch_facts(id, outlived, facts);
+    let (from_earlier_start, present): (Vec<_>, Vec<_>) = active.partition(|task| task.is_from_earlier_start);
+    let orphaning: BTreeSet<_> = from_earlier_start.iter().map(|task| &task.executor).collect();
+    launch_facts(id, from_earlier_start, facts);
     // Repeating an executor's start makes a replay treat the tasks above as orphaned, but not those below.
     let again = orphaning.into_iter().filter_map(|executor| framework.executors.get(executor));
     facts.extend(again.map(starting));
@@ -70,7 +70,7 @@ fn framework_facts(id: &FrameworkId, framework: &Framework, facts: &mut Vec<Fact
 
 /// Appends the launches of these tasks in records of bounded size. A task group always stays in one record.
 fn launch_facts(id: &FrameworkId, tasks: Vec<&Task>, facts: &mut Vec<Fact>) {
-    let mut launches: BTreeMap<Launched, Vec<Arc<TaskInfo>>> = BTreeMap::new();
+    let mut launches: BTreeMap<LaunchKey, Vec<Arc<TaskInfo>>> = BTreeMap::new();
     let mut gpus: BTreeMap<TaskId, Vec<GpuDevice>> = BTreeMap::new();
     for task in tasks {
         let Some(info) = &task.info else { continue };

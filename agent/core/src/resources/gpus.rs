@@ -8,7 +8,7 @@ use std::{
 };
 
 /// These variables select among the GPUs that ROCm shows, so inherited values would hide a process's own GPUs.
-const AFTER_ROCM: [&str; 3] = [GpuDevice::CUDA_VARIABLE, "HIP_VISIBLE_DEVICES", "GPU_DEVICE_ORDINAL"];
+const ROCM_FILTER_VARIABLES: [&str; 3] = [GpuDevice::CUDA_VARIABLE, "HIP_VISIBLE_DEVICES", "GPU_DEVICE_ORDINAL"];
 
 impl Agent {
     /// Chooses free GPUs for these resources. The result is empty if the agent does not know its GPUs.
@@ -46,12 +46,14 @@ impl Agent {
         }
         let mut left = free.clone().unwrap_or_else(|| self.free_gpus());
         let take = |wanted: &GpuDevice| {
-            let is_wanted = |gpu: &GpuDevice| self.plain_name(gpu) == self.plain_name(wanted);
-            let all = || self.config.gpus.iter().flatten();
+            let is_wanted = |gpu: &GpuDevice| self.canonical_name(gpu) == self.canonical_name(wanted);
+            let agent_gpus = || self.config.gpus.iter().flatten();
             match left.iter().position(is_wanted) {
                 Some(position) => Ok(left.remove(position)),
-                None if all().any(is_wanted) => Err(format!("GPU {wanted} is in use by another task")),
-                None => Err(format!("the agent has no GPU {wanted}; it has {}", list(all().cloned()))),
+                None if agent_gpus().any(is_wanted) => Err(format!("GPU {wanted} is in use by another task")),
+                None => {
+                    Err(format!("the agent has no GPU {wanted}; it has {}", comma_separated(agent_gpus().cloned())))
+                }
             }
         };
         let taken = pinned.iter().map(take).collect::<Result<_, _>>()?;
@@ -61,7 +63,7 @@ impl Agent {
 
     /// Returns one canonical name for a GPU, whether it is given by index, by UUID, or by a CDI name such as
     /// `nvidia.com/gpu=0`.
-    fn plain_name(&self, gpu: &GpuDevice) -> GpuDevice {
+    fn canonical_name(&self, gpu: &GpuDevice) -> GpuDevice {
         let name = gpu.to_string().split_once('=').and_then(|(_, name)| name.parse().ok());
         let name: GpuDevice = name.unwrap_or_else(|| gpu.clone());
         self.gpu_index(&name).unwrap_or(name)
@@ -84,11 +86,11 @@ impl Agent {
     /// Takes the last free GPUs, and the avoided ones only if it must. Other tasks get the first GPUs, so the last ones
     /// are the most likely to be free again later.
     fn take_last(&self, count: usize, avoided: &[GpuDevice], free: &mut Option<Vec<GpuDevice>>) -> Vec<GpuDevice> {
-        let avoided: Vec<_> = avoided.iter().map(|gpu| self.plain_name(gpu)).collect();
+        let avoided: Vec<_> = avoided.iter().map(|gpu| self.canonical_name(gpu)).collect();
         let free = free.get_or_insert_with(|| self.free_gpus());
         let mut best: Vec<_> = free.iter().rev().cloned().collect();
         best.sort_by_cached_key(|gpu| {
-            let name = self.plain_name(gpu);
+            let name = self.canonical_name(gpu);
             avoided.iter().rposition(|other| *other == name)
         });
         best.truncate(count);
@@ -108,7 +110,7 @@ impl Agent {
 
     pub(crate) fn held_gpus(&self) -> impl Iterator<Item = &GpuDevice> {
         let tasks = self.frameworks.with_gpus.iter().filter_map(|key| self.frameworks.task(key));
-        let executors = self.frameworks.all.values().flat_map(|framework| framework.executors.values());
+        let executors = self.frameworks.by_id.values().flat_map(|framework| framework.executors.values());
         tasks.flat_map(|task| &task.gpus).chain(executors.flat_map(|executor| &executor.gpus))
     }
 
@@ -137,7 +139,7 @@ impl Agent {
     }
 
     /// Adds the variables that let a task see its own GPUs and no others.
-    pub(crate) fn show_gpus(&self, info: Arc<TaskInfo>, gpus: &[GpuDevice]) -> Arc<TaskInfo> {
+    pub(crate) fn with_gpu_variables(&self, info: Arc<TaskInfo>, gpus: &[GpuDevice]) -> Arc<TaskInfo> {
         // An agent that does not know its GPUs has nothing to hide.
         if self.config.gpus.is_none() {
             return info;
@@ -158,18 +160,21 @@ impl Agent {
     ) {
         let mut set = |name: &str, value: String| drop(environment.insert(name.to_owned(), value));
         let has_nvidia = !gpus.is_empty() && !self.config.has_amd_gpus;
-        set(GpuDevice::RUNTIME_VARIABLE, if has_nvidia { list(gpus.iter().cloned()) } else { "void".to_owned() });
+        set(
+            GpuDevice::RUNTIME_VARIABLE,
+            if has_nvidia { comma_separated(gpus.iter().cloned()) } else { "void".to_owned() },
+        );
         // A container has no other GPUs, and numbers its own from 0.
         if is_contained {
             return;
         }
         if !gpus.is_empty() {
-            set(GpuDevice::INDEXES_VARIABLE, list(gpus.iter().map(|gpu| self.gpu_number(gpu))));
+            set(GpuDevice::INDEXES_VARIABLE, comma_separated(gpus.iter().map(|gpu| self.gpu_number(gpu))));
         }
-        let visible = list(gpus.iter().map(|gpu| self.gpu_index(gpu).unwrap_or_else(|| gpu.clone())));
+        let visible = comma_separated(gpus.iter().map(|gpu| self.gpu_index(gpu).unwrap_or_else(|| gpu.clone())));
         if self.config.has_amd_gpus {
             set(GpuDevice::ROCM_VARIABLE, visible);
-            environment.retain(|name, _| !AFTER_ROCM.contains(&name.as_str()));
+            environment.retain(|name, _| !ROCM_FILTER_VARIABLES.contains(&name.as_str()));
             return;
         }
         if has_nvidia && visible.bytes().all(|byte| byte.is_ascii_digit() || byte == b',') {
@@ -187,6 +192,6 @@ impl Agent {
     }
 }
 
-fn list(gpus: impl Iterator<Item = GpuDevice>) -> String {
+fn comma_separated(gpus: impl Iterator<Item = GpuDevice>) -> String {
     gpus.map(|gpu| gpu.to_string()).collect::<Vec<_>>().join(",")
 }

@@ -21,15 +21,15 @@ impl Agent {
     /// Wipes a volume, or tries again later if it is in use. The master should only order this for unused volumes, but
     /// a mistake there must not remove the data of a running task.
     pub(crate) fn wipe(&mut self, volume: VolumeId) {
-        if self.user_of(&volume).is_some() || self.in_transfer.contains(&volume) {
+        if self.task_using(&volume).is_some() || self.in_transfer.contains(&volume) {
             self.timers.set(self.now.monotonic + RETRY, Timer::Wipe(volume));
         } else {
-            self.out.push(None, Body::WipeVolume(volume));
+            self.effect_queue.push(None, Body::WipeVolume(volume));
         }
     }
 
-    fn user_of(&self, volume: &VolumeId) -> Option<&TaskInfo> {
-        self.running().find(|task| task.own_volumes().chain(task.borrowed_volumes()).any(|used| used == volume))
+    fn task_using(&self, volume: &VolumeId) -> Option<&TaskInfo> {
+        self.running_tasks().find(|task| task.own_volumes().chain(task.borrowed_volumes()).any(|used| used == volume))
     }
 
     /// Why a volume cannot be exported or imported now.
@@ -38,13 +38,13 @@ impl Agent {
         if self.wiping.contains(volume) {
             return Some("the agent is removing the volume's data".to_owned());
         }
-        let task = self.user_of(volume)?;
+        let task = self.task_using(volume)?;
         let remedy = task.app_id().map(|app| format!(" by scaling {app} to 0")).unwrap_or_default();
         Some(format!("task {} uses the volume; stop it first{remedy}", task.id))
     }
 
-    fn running(&self) -> impl Iterator<Item = &TaskInfo> {
-        let tasks = self.frameworks.all.values().flat_map(|framework| framework.tasks.values());
+    fn running_tasks(&self) -> impl Iterator<Item = &TaskInfo> {
+        let tasks = self.frameworks.by_id.values().flat_map(|framework| framework.tasks.values());
         tasks.filter_map(|task| task.info.as_deref())
     }
 
@@ -59,7 +59,7 @@ impl Agent {
             }
             // This happens with masters of the first release. They offer a group's volume as soon as the task that owns
             // it has ended, even if another task still mounts it.
-            let borrower = self.running().find(|other| other.borrowed_volumes().any(|used| used == volume))?;
+            let borrower = self.running_tasks().find(|other| other.borrowed_volumes().any(|used| used == volume))?;
             Some(format!("task {} still mounts volume {volume}; launch again when it has ended", borrower.id))
         })
     }

@@ -31,10 +31,10 @@ impl Agent {
         let mut running: BTreeMap<(ConnectionId, KillPolicy), Vec<TaskId>> = BTreeMap::new();
         for task in tasks {
             let key = TaskKey { framework: framework.clone(), task };
-            let policy = max_grace.map_or(policy, |most| self.limit_kill_policy(&key, policy, most));
+            let policy = max_grace.map_or(policy, |max_time| self.limit_kill_policy(&key, policy, max_time));
             let connection = self.kill(&key, policy, Reason::TaskKilledDuringLaunch);
-            if let Some(most) = max_grace {
-                self.limit_kill(&key, most);
+            if let Some(max_time) = max_grace {
+                self.limit_kill(&key, max_time);
             }
             if let Some(connection) = connection {
                 self.limit_sent_kill(&key, policy);
@@ -59,11 +59,11 @@ impl Agent {
 
     /// Completes a kill policy with the task's and the agent's defaults, and limits its total time. The drain time is
     /// shortened first, and then the grace period.
-    fn limit_kill_policy(&self, key: &TaskKey, given: KillPolicy, most: Duration) -> KillPolicy {
+    fn limit_kill_policy(&self, key: &TaskKey, given: KillPolicy, max_time: Duration) -> KillPolicy {
         let own = self.frameworks.task(key).and_then(|task| task.info.as_ref()).map(|info| info.kill_policy);
         let policy = given.or(own.unwrap_or_default());
-        let grace = policy.grace.unwrap_or(self.config.kill_grace).min(most);
-        let drain = policy.drain.unwrap_or_default().min(most - grace);
+        let grace = policy.grace.unwrap_or(self.config.kill_grace).min(max_time);
+        let drain = policy.drain.unwrap_or_default().min(max_time - grace);
         KillPolicy { drain: Some(drain), grace: Some(grace) }
     }
 
@@ -76,10 +76,10 @@ impl Agent {
 
     /// Sets the deadline by which a custom executor must have stopped a task, so that a hanging executor cannot keep it
     /// running. An earlier deadline stays. The built-in executor needs none, because it sends SIGKILL by itself.
-    fn limit_kill(&mut self, key: &TaskKey, most: Duration) {
-        let due = self.now.monotonic + most.saturating_add(self.config.shutdown_grace);
-        let own = |task: &&Task| !task.is_over() && !task.executor.is_built_in();
-        let Some(task) = self.frameworks.task(key).filter(own) else { return };
+    fn limit_kill(&mut self, key: &TaskKey, max_time: Duration) {
+        let due = self.now.monotonic + max_time.saturating_add(self.config.shutdown_grace);
+        let runs_on_custom_executor = |task: &&Task| !task.is_over() && !task.executor.is_built_in();
+        let Some(task) = self.frameworks.task(key).filter(runs_on_custom_executor) else { return };
         let old = task.kill_limit;
         if old.is_some_and(|limit| limit.due() <= due) {
             return;

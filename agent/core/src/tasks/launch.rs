@@ -44,13 +44,13 @@ impl Agent {
                 self.refuse(&framework, &executor.id, &role, new, &refusal)
             }
             Ok(()) => {
-                let whole = self.refuse_parts_of_gpus(&framework, &executor.id, &role, new, launch.group);
-                self.fit(&framework, &executor, &role, whole, launch.group)
+                let whole = self.refuse_fractional_gpus(&framework, &executor.id, &role, new, launch.group);
+                self.keep_fitting_tasks(&framework, &executor, &role, whole, launch.group)
             }
         };
         if accepted.is_empty() {
             self.refuse_executor(&framework, &executor.id);
-            self.frameworks.trim(&framework);
+            self.frameworks.remove_if_empty(&framework);
             return;
         }
         let id = executor.id.clone();
@@ -98,14 +98,14 @@ impl Agent {
     fn admit_executor(&self, framework: &FrameworkId, executor: &ExecutorInfo) -> Result<(), Refusal> {
         let dropped =
             |reason, message: &str| Err(Refusal { state: TaskState::Dropped, reason, message: message.to_owned() });
-        if self.ending {
+        if self.is_stopping {
             return dropped(Reason::AgentDisconnected, "the agent is stopping");
         }
         if let Some(fault) = &self.conditions.unwritable {
             // The launch cannot be journalled, so the agent would not know the task after a restart.
             return dropped(Reason::AgentDisconnected, &fault.message);
         }
-        let Some(known) = self.frameworks.all.get(framework) else { return Ok(()) };
+        let Some(known) = self.frameworks.by_id.get(framework) else { return Ok(()) };
         if known.state != FrameworkState::Active {
             return dropped(Reason::FrameworkRemoved, "the framework is being shut down on this agent");
         }
@@ -120,7 +120,7 @@ impl Agent {
     }
 
     /// Returns the tasks that fit into the free resources, and drops the others. A group fits as a whole or not at all.
-    fn fit(
+    fn keep_fitting_tasks(
         &mut self,
         framework: &FrameworkId,
         executor: &ExecutorInfo,
@@ -133,15 +133,15 @@ impl Agent {
         }
         let mut free = self.info.resources.minus(&self.frameworks.used);
         let present = self.frameworks.executor(framework, &executor.id).is_some();
-        let mut own = if present { Resources::default() } else { executor.resources.as_registered() };
+        let mut executor_needs = if present { Resources::default() } else { executor.resources.as_registered() };
         // A new executor gets its GPUs before its tasks do.
         let mut free_gpus = None;
-        self.assign_free(&own, &mut free_gpus);
+        self.assign_free(&executor_needs, &mut free_gpus);
         let mut accepted = Vec::with_capacity(tasks.len());
         let parts: Vec<Vec<Arc<TaskInfo>>> =
             if group { vec![tasks] } else { tasks.into_iter().map(|task| vec![task]).collect() };
         for part in parts {
-            let mut needed = own.clone();
+            let mut needed = executor_needs.clone();
             for task in &part {
                 needed.add(&task.resources.as_registered());
             }
@@ -162,7 +162,7 @@ impl Agent {
             };
             match verdict {
                 Ok(()) => {
-                    own = Resources::default();
+                    executor_needs = Resources::default();
                     accepted.extend(part);
                 }
                 Err(message) => {
@@ -176,7 +176,7 @@ impl Agent {
 
     /// Refuses tasks that request a fraction of a GPU, and returns the others. Masters of the first release do not
     /// check this.
-    fn refuse_parts_of_gpus(
+    fn refuse_fractional_gpus(
         &mut self,
         framework: &FrameworkId,
         executor: &ExecutorId,
@@ -293,10 +293,10 @@ impl Agent {
             let written = task.written;
             let user = task.user.clone();
             let gpus = task.gpus.clone();
-            let part = parts.entry(group).or_default();
-            part.0 = part.0.max(written);
-            let task = self.show_gpus(info, &gpus);
-            part.1.push(TaskLaunch { task, sandbox: PathBuf::new(), user, adopt, gpus });
+            let (last_written, launches) = parts.entry(group).or_default();
+            *last_written = (*last_written).max(written);
+            let task = self.with_gpu_variables(info, &gpus);
+            launches.push(TaskLaunch { task, sandbox: PathBuf::new(), user, adopt, gpus });
         }
         for (group, (written, tasks)) in parts {
             if group.is_some() {

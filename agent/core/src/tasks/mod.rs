@@ -42,7 +42,7 @@ pub(crate) struct Task {
     pub(crate) delivery: Delivery,
     /// Whether the executor was restarted after the task's launch. Snapshots keep that order, so that a replay marks
     /// the task as orphaned.
-    pub(crate) outlived: bool,
+    pub(crate) is_from_earlier_start: bool,
     pub(crate) latest: TaskStatus,
     /// The executor's number of the latest accepted update. It returns to 0 with each start of the executor.
     pub(crate) number: u64,
@@ -70,7 +70,7 @@ impl Task {
             gpus: Vec::new(),
             group: None,
             delivery: Delivery::Queued,
-            outlived: false,
+            is_from_earlier_start: false,
             latest,
             number: 0,
             unacknowledged: UpdateQueue::default(),

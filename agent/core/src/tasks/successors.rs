@@ -19,7 +19,7 @@ use std::{
 #[derive(Debug, Default)]
 pub(crate) struct Chains {
     /// The chains, by the key of their first task.
-    all: BTreeMap<TaskKey, Chain>,
+    by_first_task: BTreeMap<TaskKey, Chain>,
     waiting: BTreeMap<TaskKey, Successor>,
     /// The chains whose next successor may be able to start.
     to_advance: Vec<TaskKey>,
@@ -53,14 +53,15 @@ fn chain_of(framework: &FrameworkId, task: &TaskInfo) -> TaskKey {
 
 impl Chains {
     pub(crate) fn on_ended(&mut self, framework: &FrameworkId, task: &TaskInfo) {
-        if !self.all.is_empty() {
+        if !self.by_first_task.is_empty() {
             self.to_advance.push(chain_of(framework, task));
         }
     }
 
     /// Whether a successor waits behind this task. If so, the task's end frees no resources for the master.
     pub(crate) fn has_successor(&self, framework: &FrameworkId, task: &TaskInfo) -> bool {
-        !self.all.is_empty() && self.all.get(&chain_of(framework, task)).is_some_and(|chain| !chain.queue.is_empty())
+        !self.by_first_task.is_empty()
+            && self.by_first_task.get(&chain_of(framework, task)).is_some_and(|chain| !chain.queue.is_empty())
     }
 
     /// Holds updates back until other updates are sent, the chain ends, or the next tick comes.
@@ -97,7 +98,7 @@ impl Agent {
             return;
         }
         let first = chain_of(framework, &successor.info);
-        let chain = self.chains.all.entry(first.clone()).or_insert_with(|| Chain {
+        let chain = self.chains.by_first_task.entry(first.clone()).or_insert_with(|| Chain {
             current: first.task.clone(),
             queue: VecDeque::new(),
             expiry: self.timers.set(self.now.monotonic + WAIT_MAX, Timer::Chain(first.clone())),
@@ -114,7 +115,7 @@ impl Agent {
     pub(crate) fn advance_chains(&mut self) {
         while let Some(first) = self.chains.to_advance.pop() {
             // Any ended task is queued here, including one without a chain.
-            let Some(chain) = self.chains.all.get_mut(&first) else { continue };
+            let Some(chain) = self.chains.by_first_task.get_mut(&first) else { continue };
             let key = |task: &TaskId| TaskKey { framework: first.framework.clone(), task: task.clone() };
             if self.frameworks.task(&key(&chain.current)).is_some_and(|task| !task.is_over()) {
                 continue;
@@ -122,7 +123,7 @@ impl Agent {
             let next =
                 std::iter::from_fn(|| chain.queue.pop_front()).find_map(|id| self.chains.waiting.remove(&key(&id)));
             let Some(Successor { info, role, user }) = next else {
-                self.timers.cancel(self.chains.all.remove(&first).map(|chain| chain.expiry));
+                self.timers.cancel(self.chains.by_first_task.remove(&first).map(|chain| chain.expiry));
                 self.send_deferred();
                 continue;
             };
@@ -136,14 +137,14 @@ impl Agent {
 
     /// Drops the successors of a chain that have waited for too long.
     pub(crate) fn on_chain_expired(&mut self, first: &TaskKey) {
-        let Some(chain) = self.chains.all.get(first) else { return };
+        let Some(chain) = self.chains.by_first_task.get(first) else { return };
         let message =
             format!("this task waited {WAIT_MAX:?} for task {} to end, but that task was still running", chain.current);
         self.drop_successors(first, &message);
     }
 
     pub(crate) fn drop_successors(&mut self, first: &TaskKey, message: &str) {
-        let Some(chain) = self.chains.all.get_mut(first) else { return };
+        let Some(chain) = self.chains.by_first_task.get_mut(first) else { return };
         for task in std::mem::take(&mut chain.queue) {
             let key = TaskKey { framework: first.framework.clone(), task };
             self.end_successor(&key, TaskState::Dropped, Reason::ResourcesUnknown, message);
@@ -159,7 +160,7 @@ impl Agent {
 
     /// Forgets all chains when the link to the master ends. The next registration contains the deferred updates.
     pub(crate) fn forget_chains(&mut self) {
-        for chain in std::mem::take(&mut self.chains).all.into_values() {
+        for chain in std::mem::take(&mut self.chains).by_first_task.into_values() {
             self.timers.cancel(Some(chain.expiry));
         }
     }

@@ -52,16 +52,16 @@ impl UpdateQueue {
     /// If the queue is over its limits, returns the number up to which updates must be dropped. That shrinks the queue
     /// to half of the limits. The newest update always stays, because it has the task's current state.
     pub(crate) fn surplus(&self) -> Option<u64> {
-        let most = if self.with_data > 0 { UPDATES_WITH_DATA_MAX } else { UPDATES_MAX };
-        if self.updates.len() <= most.count && self.weight <= most.weight {
+        let limits = if self.with_data > 0 { UPDATES_WITH_DATA_MAX } else { UPDATES_MAX };
+        if self.updates.len() <= limits.count && self.weight <= limits.weight {
             return None;
         }
         let mut weight = 0;
         let fits = |status: &&TaskStatus| {
             weight += status.weight();
-            weight <= most.weight / 2
+            weight <= limits.weight / 2
         };
-        let kept = self.updates.iter().rev().take(most.count / 2).take_while(fits).count().max(1);
+        let kept = self.updates.iter().rev().take(limits.count / 2).take_while(fits).count().max(1);
         let last = (self.updates.len() - kept).checked_sub(1)?;
         Some(self.updates[last].sequence)
     }

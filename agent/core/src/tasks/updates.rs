@@ -31,34 +31,34 @@ impl Agent {
         updates: Vec<NumberedStatus>,
     ) {
         let mut written = None;
-        let mut safe: BTreeMap<TaskId, u64> = BTreeMap::new();
-        let mut news = Vec::new();
-        let mut over = Vec::new();
+        let mut acknowledged: BTreeMap<TaskId, u64> = BTreeMap::new();
+        let mut accepted = Vec::new();
+        let mut ended = Vec::new();
         let mut can_wait = true;
         for NumberedStatus { number, status } in updates {
             let key = TaskKey { framework: framework.clone(), task: status.task.clone() };
-            let up_to = safe.entry(status.task.clone()).or_default();
+            let up_to = acknowledged.entry(status.task.clone()).or_default();
             *up_to = (*up_to).max(number);
             let info = self.frameworks.task(&key).and_then(|task| task.info.as_deref());
             let has_successor = info.is_some_and(|info| self.chains.has_successor(framework, info));
             if let Some(status) = self.take_update(&key, executor, number, status) {
                 can_wait &= has_successor;
-                news.push((framework.clone(), status));
+                accepted.push((framework.clone(), status));
             }
             written = written.max(self.frameworks.task(&key).and_then(|task| task.written));
-            over.extend(self.frameworks.task(&key).filter(|task| task.is_over()).map(|_| key));
+            ended.extend(self.frameworks.task(&key).filter(|task| task.is_over()).map(|_| key));
         }
         if can_wait {
             // Batch the updates of a chain. A message costs the master and the scheduler more than a short task costs
             // the agent.
-            self.chains.defer(written, news);
+            self.chains.defer(written, accepted);
         } else {
-            self.send_updates(written, news);
+            self.send_updates(written, accepted);
         }
-        if !safe.is_empty() {
-            self.send_to_executor(written, connection, ToExecutor::Acknowledged(safe.into_iter().collect()));
+        if !acknowledged.is_empty() {
+            self.send_to_executor(written, connection, ToExecutor::Acknowledged(acknowledged.into_iter().collect()));
         }
-        for key in over {
+        for key in ended {
             self.after_task_end(&key);
         }
     }
@@ -79,9 +79,9 @@ impl Agent {
             status.state = TaskState::Failed;
         }
         let repeated = number <= task.number && !twice;
-        let meant =
+        let is_allowed =
             task.executor == *executor && may_report(status.state) && task.latest.state.may_become(status.state);
-        if repeated || !meant {
+        if repeated || !is_allowed {
             return None;
         }
         status.source = Source::Executor;
@@ -140,12 +140,12 @@ impl Agent {
             UpdateRecord { framework: key.framework.clone(), status: status.clone(), number, role: task.role.clone() };
         let written = self.append(Fact::UpdateMade(Box::new(record)));
         self.apply_update(key, number, status.clone(), written);
-        self.arm_retry(key, false);
+        self.schedule_retry(key, false);
         if let Some(surplus) = self.frameworks.task(key).and_then(|task| task.unacknowledged.surplus()) {
             self.drop_updates(key, surplus);
         }
         if let Some(past) = past {
-            self.out.push(written, Body::RetireSandbox(past));
+            self.effect_queue.push(written, Body::RetireSandbox(past));
         }
         status
     }
@@ -153,7 +153,7 @@ impl Agent {
     /// Remembers the place of an ended task. It skips reclaimed tasks, and frameworks that are shutting down, because
     /// they launch no replacement here.
     fn remember_place(&mut self, key: &TaskKey) {
-        let framework = self.frameworks.all.get(&key.framework).filter(|known| known.state == FrameworkState::Active);
+        let framework = self.frameworks.by_id.get(&key.framework).filter(|known| known.state == FrameworkState::Active);
         let Some(task) = framework.and_then(|framework| framework.tasks.get(&key.task)) else { return };
         if let Some(info) = task.info.as_ref().filter(|_| !task.is_reclaimed) {
             self.places.on_ended(key, &task.role, info, self.now.monotonic);
@@ -187,7 +187,7 @@ impl Agent {
 
     /// If the task has ended, forgets it when its framework is abandoned, and checks whether its executor is idle now.
     fn after_task_end(&mut self, key: &TaskKey) {
-        let Some(framework) = self.frameworks.all.get(&key.framework) else { return };
+        let Some(framework) = self.frameworks.by_id.get(&key.framework) else { return };
         let Some(task) = framework.tasks.get(&key.task).filter(|task| task.is_over()) else { return };
         let executor = task.executor.clone();
         let sequence = task.sequence;
@@ -203,12 +203,12 @@ impl Agent {
 
     /// Sends the deferred updates, followed by these new ones.
     fn send_updates(&mut self, written: Option<LogIndex>, newest: Vec<(FrameworkId, TaskStatus)>) {
-        let (deferred_written, mut news) = self.chains.take_deferred();
+        let (deferred_written, mut updates) = self.chains.take_deferred();
         let written = written.max(deferred_written);
-        news.extend(newest);
-        let known = &self.frameworks.all;
-        news.retain(|(id, _)| known.get(id).is_some_and(|framework| framework.state != FrameworkState::Abandoned));
-        for batch in batches_by(news, BATCH_MAX, message_size::update_weight) {
+        updates.extend(newest);
+        let known = &self.frameworks.by_id;
+        updates.retain(|(id, _)| known.get(id).is_some_and(|framework| framework.state != FrameworkState::Abandoned));
+        for batch in batches_by(updates, BATCH_MAX, message_size::update_weight) {
             self.send_to_master(written, FromAgent::Updates(batch));
         }
     }
@@ -231,9 +231,9 @@ impl Agent {
         self.append(Fact::UpdateAcknowledged { key: key.clone(), sequence });
         self.apply_acknowledgement(key, sequence);
         if self.frameworks.task(key).is_some_and(|task| !task.unacknowledged.is_empty()) {
-            self.arm_retry(key, true);
+            self.schedule_retry(key, true);
         }
-        self.frameworks.trim(&key.framework);
+        self.frameworks.remove_if_empty(&key.framework);
     }
 
     /// Drops a task's updates up to this number, as if they were acknowledged.
@@ -253,7 +253,7 @@ impl Agent {
         let over = task.is_over();
         self.timers.cancel(timer);
         if over {
-            if let Some(framework) = self.frameworks.all.get_mut(&key.framework) {
+            if let Some(framework) = self.frameworks.by_id.get_mut(&key.framework) {
                 framework.tasks.remove(&key.task);
             }
             self.forgotten.insert(key.clone(), self.config.finished_max);
@@ -262,11 +262,11 @@ impl Agent {
 
     /// Sets the timer that sends a task's unacknowledged updates again, with the shortest delay. A running timer is
     /// only replaced if the caller asks for that.
-    pub(crate) fn arm_retry(&mut self, key: &TaskKey, anew: bool) {
+    pub(crate) fn schedule_retry(&mut self, key: &TaskKey, reset: bool) {
         let first = self.config.retry_min;
         let now = self.now.monotonic;
         let Some(task) = self.frameworks.change_task(key) else { return };
-        if task.retry.is_some() && !anew {
+        if task.retry.is_some() && !reset {
             return;
         }
         let old = task.retry.take();

@@ -29,7 +29,7 @@ fn kinds(world: &World) -> Vec<ConditionKind> {
 }
 
 #[test]
-fn the_master_hears_of_a_fault_before_the_update_and_the_agent_tries_again_later() {
+fn a_launch_fault_is_reported_before_the_update_and_expires() {
     let (mut world, connection) = with_tasks();
     let heard = fail(&mut world, connection, "a", CannotLaunch, "");
     assert_eq!(heard, ["master: pong 0 cannot_launch", "master: a#1 FAILED cannot_launch"]);
@@ -130,6 +130,8 @@ fn a_further_unknown_user_replaces_the_oldest() {
     let users: Vec<String> = (0..17).map(|number| format!("user{number}")).collect();
     world.launch(&users.iter().map(|user| task(user, "cpus:0.1")).collect::<Vec<_>>());
     let connection = world.attach("built-in", &[], vec![]);
-    users.iter().for_each(|user| drop(fail(&mut world, connection, user, UnknownUser, user)));
+    for user in &users {
+        fail(&mut world, connection, user, UnknownUser, user);
+    }
     assert!(world.agent.view().conditions.iter().map(|condition| &condition.subject).eq(&users[1..]));
 }

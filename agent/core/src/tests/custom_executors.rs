@@ -76,7 +76,7 @@ fn a_task_that_has_run_is_never_dropped() {
 }
 
 #[test]
-fn only_a_machines_fault_with_a_sandbox_keeps_work_away() {
+fn a_failed_sandbox_is_a_condition_only_if_the_machine_is_at_fault() {
     for is_machine_fault in [false, true] {
         let (mut world, connection) = idle();
         launch(&mut world, "cpus:1", "a");

@@ -28,7 +28,7 @@ fn a_dead_built_in_executor_is_replaced_by_one_that_adopts() {
 }
 
 #[test]
-fn a_launch_right_behind_the_death_of_its_executor_waits_for_the_next_one() {
+fn a_launch_for_an_executor_that_just_died_waits_for_the_restart() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);
     let connection = world.attach("built-in", &[], vec![]);
@@ -45,7 +45,7 @@ fn a_launch_right_behind_the_death_of_its_executor_waits_for_the_next_one() {
 }
 
 #[test]
-fn an_executor_that_keeps_dying_is_waited_for_no_more() {
+fn queued_tasks_fail_if_their_executor_keeps_dying() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);
     for _ in 0..world.config.restarts_max {
@@ -86,7 +86,7 @@ fn a_full_disk_fails_waiting_tasks_at_once_and_spares_running_ones() {
 }
 
 #[test]
-fn a_task_that_may_run_is_never_called_over_because_its_executor_keeps_dying() {
+fn a_running_task_does_not_fail_when_its_executor_keeps_dying() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);
     let connection = world.attach("built-in", &[], vec![]);
@@ -160,9 +160,10 @@ fn a_token_does_not_give_away_those_of_other_executors() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);
     world.launch_on(Some(custom("mine", "cpus:1")), &[task("b", "cpus:1")], false);
-    let one = world.token("built-in");
-    let other = world.token("mine");
-    assert!(one.bytes().zip(other.bytes()).take_while(|(one, other)| one == other).count() < 4, "{one} {other}");
+    let built_in = world.token("built-in");
+    let custom = world.token("mine");
+    let common_prefix = built_in.bytes().zip(custom.bytes()).take_while(|(left, right)| left == right).count();
+    assert!(common_prefix < 4, "{built_in} {custom}");
 }
 
 #[test]
@@ -190,7 +191,7 @@ fn an_executor_that_connects_again_gets_what_it_missed() {
 }
 
 #[test]
-fn an_idle_built_in_executor_is_let_go_and_comes_back_for_the_next_task() {
+fn an_idle_built_in_executor_is_shut_down_and_restarted_for_the_next_task() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);
     let connection = world.attach("built-in", &[], vec![]);
@@ -265,7 +266,7 @@ fn a_custom_executor_that_hangs_does_not_outlive_the_limit_of_a_kill() {
 }
 
 #[test]
-fn a_kill_that_is_repeated_gains_no_time_and_a_shorter_one_counts() {
+fn a_repeated_kill_can_only_shorten_the_deadline() {
     let (mut world, _) = with_custom(&["a"]);
     world.kill_within("a", Some(Duration::from_secs(10)));
     world.wait(5);
@@ -293,7 +294,7 @@ fn a_limited_kill_needs_no_connection() {
 }
 
 #[test]
-fn an_executor_that_ends_its_tasks_in_time_lives_on_and_so_does_one_that_is_a_little_late() {
+fn an_executor_that_stops_its_tasks_within_the_margin_is_not_killed() {
     let (mut world, connection) = with_custom(&["a", "b"]);
     world.kill("b");
     world.kill_within("a", Some(Duration::from_secs(1)));
@@ -355,7 +356,7 @@ fn launch_as(world: &mut World, user: &str, executor: Option<ExecutorInfo>, name
 }
 
 #[test]
-fn an_old_executor_keeps_its_tasks_until_its_successor_takes_over_for_a_new_one() {
+fn an_outdated_executor_is_replaced_only_when_a_new_task_arrives() {
     let mut world = World::new();
     launch_as(&mut world, "nobody", None, "a");
     let connection = world.attach("built-in", &[], vec![]);

@@ -47,7 +47,7 @@ fn each_gpu_belongs_to_one_task_over_restarts() {
 }
 
 #[test]
-fn tasks_of_an_earlier_release_keep_gpus_from_others() {
+fn tasks_of_an_earlier_release_get_gpus_assigned_on_recovery() {
     let mut world = World::new();
     world.config.info.resources = resources("cpus:8;gpus:2");
     restart(&mut world);
@@ -70,7 +70,7 @@ fn executors_have_gpus_besides_their_tasks() {
 }
 
 #[test]
-fn parts_of_gpus_are_refused() {
+fn fractions_of_gpus_are_refused() {
     let mut world = world(&["GPU-a"]);
     world.launch(&[task("part", "cpus:1;gpus:0.5"), task("whole", "cpus:1;gpus:1")]);
     assert!(world.done().contains(&"master: part#1 ERROR TaskInvalid".to_owned()));
@@ -82,7 +82,7 @@ fn programs_find_their_gpus_in_their_environment() {
     let world = world(&["GPU-a", "GPU-b"]);
     let shown = |task: Arc<TaskInfo>, gpus: &[&str]| {
         let gpus: Vec<GpuDevice> = gpus.iter().map(|gpu| GpuDevice::new(gpu).unwrap()).collect();
-        let environment = &world.agent.show_gpus(task, &gpus).command.environment;
+        let environment = &world.agent.with_gpu_variables(task, &gpus).command.environment;
         let variables = environment.iter().map(|(name, value)| format!("{name}={value}"));
         variables.collect::<Vec<_>>().join(" ")
     };

@@ -20,7 +20,7 @@ fn a_task_is_journalled_before_its_executor_has_it() {
 }
 
 #[test]
-fn more_than_is_free_is_dropped_with_numbers() {
+fn a_task_that_exceeds_the_free_resources_is_dropped() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:3"), task("b", "cpus:2"), task("c", "cpus:1")]);
     let done = world.done();
@@ -85,7 +85,7 @@ fn a_custom_executor_is_charged_once() {
 }
 
 #[test]
-fn what_waited_long_comes_in_messages_of_a_bounded_size() {
+fn large_launches_and_updates_are_split_into_batches() {
     let mut world = World::new();
     let heavy = |name: &str| {
         let mut heavy = (*task(name, "cpus:1")).clone();
@@ -127,7 +127,7 @@ fn a_kill_finds_its_task_wherever_it_is() {
 }
 
 #[test]
-fn a_kill_limits_what_tasks_and_the_agent_say() {
+fn max_grace_limits_the_drain_time_and_the_grace_period() {
     let mut world = World::new();
     let with = |name, drain, grace: Option<u64>| {
         let kill_policy = KillPolicy { drain: Some(Duration::from_secs(drain)), grace: grace.map(Duration::from_secs) };
@@ -161,7 +161,7 @@ fn a_group_that_waits_is_killed_as_one() {
 }
 
 #[test]
-fn a_framework_that_is_gone_is_ended() {
+fn a_framework_shutdown_stops_its_tasks_and_executors() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);
     let connection = world.attach("built-in", &[], vec![]);
@@ -181,7 +181,7 @@ fn a_framework_that_is_gone_is_ended() {
 }
 
 #[test]
-fn what_the_agent_does_not_have_it_dropped() {
+fn a_kill_of_an_unknown_task_reports_it_as_dropped_once() {
     let mut world = World::new();
     world.kill("a");
     assert_eq!(world.done(), ["master: a#1 DROPPED Reconciliation"]);

@@ -8,7 +8,7 @@ use proto_types::{
 use std::time::Duration;
 
 #[test]
-fn the_epoch_is_journalled_before_anything_of_it_is_done() {
+fn a_new_epoch_is_journalled_before_its_commands_are_carried_out() {
     let mut world = World::unregistered();
     world.open_link();
     assert_eq!(world.done(), ["master: register nobody epoch 0"]);
@@ -69,7 +69,7 @@ fn a_silent_master_is_left() {
 }
 
 #[test]
-fn another_cluster_touches_nothing() {
+fn a_refusal_by_another_cluster_keeps_the_tasks() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);
     world.attach("built-in", &[], vec![]);
@@ -82,7 +82,7 @@ fn another_cluster_touches_nothing() {
 }
 
 #[test]
-fn another_cluster_raises_no_fence() {
+fn the_epoch_of_another_cluster_is_not_recorded() {
     let mut world = World::new();
     world.open_link();
     world.epoch = 50;
@@ -112,7 +112,7 @@ fn another_cluster_raises_no_fence() {
 }
 
 #[test]
-fn a_refusal_of_a_lower_epoch_is_told_but_nothing_is_given_up_for_it() {
+fn a_stale_master_can_refuse_the_agent_but_not_mark_it_gone() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);
     world.epoch = 0;
@@ -126,7 +126,7 @@ fn a_refusal_of_a_lower_epoch_is_told_but_nothing_is_given_up_for_it() {
 }
 
 #[test]
-fn an_agent_that_is_gone_ends_its_tasks_and_begins_anew() {
+fn a_gone_agent_stops_its_tasks_and_then_asks_for_a_new_id() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1"), task("b", "cpus:1")]);
     let connection = world.attach("built-in", &[], vec![]);
@@ -166,7 +166,7 @@ fn an_agent_that_is_gone_ends_its_tasks_and_begins_anew() {
 }
 
 #[test]
-fn an_agent_without_work_begins_anew_at_once() {
+fn a_gone_agent_without_tasks_asks_for_a_new_id_at_once() {
     let mut world = World::new();
     world.master(ToAgent::Refused { reason: RefusedReason::Gone, message: String::new() });
     assert_eq!(world.all_done(), ["journal: abandoned", "master: closed, Refused"]);

@@ -132,7 +132,9 @@ fn broken_rules_are_found() {
         });
         let found = runner.run(&proptest::collection::vec(event(), 1..60), |events| {
             let mut world = World::sabotaged(Sabotage::new([switch]));
-            events.into_iter().for_each(|event| apply(&mut world, event));
+            for event in events {
+                apply(&mut world, event);
+            }
             Ok(())
         });
         assert!(matches!(found, Err(TestError::Fail(..))), "{switch:?} was not found");

@@ -21,7 +21,7 @@ fn world() -> World {
 }
 
 #[test]
-fn executors_of_the_old_process_are_expected_and_go_on() {
+fn executors_reconnect_after_a_restart_of_the_agent() {
     let mut world = world();
     let used = world.agent.view().used;
     world.restart(false);
@@ -35,7 +35,7 @@ fn executors_of_the_old_process_are_expected_and_go_on() {
 }
 
 #[test]
-fn a_launch_that_never_reached_the_executor_is_made_good() {
+fn a_launch_that_never_reached_the_executor_is_sent_again() {
     let mut world = world();
     world.restart(false);
     world.done();
@@ -44,7 +44,7 @@ fn a_launch_that_never_reached_the_executor_is_made_good() {
 }
 
 #[test]
-fn executors_that_are_gone_are_replaced_or_given_up() {
+fn a_dead_built_in_executor_restarts_and_a_custom_one_fails_its_tasks() {
     let mut world = world();
     world.restart(false);
     world.open_link();
@@ -77,7 +77,7 @@ fn executors_that_never_ran_are_started_and_get_their_tasks() {
 }
 
 #[test]
-fn an_executor_that_never_ran_adopts_what_an_earlier_start_had() {
+fn an_executor_that_never_ran_adopts_the_tasks_of_an_earlier_start() {
     let mut world = world();
     world.exit("built-in");
     world.give(crate::Input::ExecutorClosed { connection: crate::ConnectionId(1) });
@@ -90,7 +90,7 @@ fn an_executor_that_never_ran_adopts_what_an_earlier_start_had() {
 }
 
 #[test]
-fn what_an_earlier_start_had_is_adopted_also_after_the_journal_began_anew() {
+fn orphaned_tasks_are_adopted_after_a_snapshot() {
     let mut world = world();
     world.exit("built-in");
     world.give(crate::Input::ExecutorClosed { connection: crate::ConnectionId(1) });
@@ -102,7 +102,7 @@ fn what_an_earlier_start_had_is_adopted_also_after_the_journal_began_anew() {
 }
 
 #[test]
-fn the_journal_begins_anew_with_records_of_a_bounded_size() {
+fn a_snapshot_has_records_of_a_bounded_size() {
     let mut world = World::new();
     let heavy = |name: &str| {
         let mut heavy = (*task(name, "cpus:1")).clone();
@@ -135,7 +135,7 @@ fn executors_that_live_but_do_not_come_back_are_killed() {
 }
 
 #[test]
-fn nothing_outlives_the_machine() {
+fn all_tasks_fail_after_a_reboot() {
     let mut world = world();
     world.restart(true);
     world.open_link();
@@ -150,7 +150,7 @@ fn nothing_outlives_the_machine() {
 }
 
 #[test]
-fn updates_after_a_restart_of_the_machine_are_no_repetitions_of_lost_ones() {
+fn updates_after_a_reboot_skip_the_numbers_of_lost_ones() {
     let mut world = world();
     let lost = |fact: &Fact| matches!(fact, Fact::UpdateMade(_) | Fact::UpdateAcknowledged { .. });
     world.journal.retain(|fact| !lost(fact));
@@ -161,7 +161,7 @@ fn updates_after_a_restart_of_the_machine_are_no_repetitions_of_lost_ones() {
 }
 
 #[test]
-fn updates_after_records_were_lost_are_no_repetitions_of_lost_ones() {
+fn updates_after_a_damaged_journal_skip_the_numbers_of_lost_ones() {
     let mut world = world();
     let lost = |fact: &Fact| matches!(fact, Fact::UpdateMade(_) | Fact::UpdateAcknowledged { .. });
     world.journal.retain(|fact| !lost(fact));

@@ -21,7 +21,7 @@ fn with_chain() -> (World, ConnectionId) {
 }
 
 /// Returns the launches and the messages to the master since the last call.
-fn news(world: &mut World) -> Vec<String> {
+fn launches_and_updates(world: &mut World) -> Vec<String> {
     world.done().into_iter().filter(|line| line.starts_with("master") || line.contains("launch")).collect()
 }
 
@@ -29,11 +29,11 @@ fn news(world: &mut World) -> Vec<String> {
 fn successors_run_in_order_and_their_updates_leave_together() {
     let (mut world, connection) = with_chain();
     world.report(connection, 1, status("a", TaskState::Failed));
-    assert_eq!(news(&mut world), ["executor: launch b"]);
+    assert_eq!(launches_and_updates(&mut world), ["executor: launch b"]);
     world.report(connection, 1, status("b", TaskState::Finished));
-    assert_eq!(news(&mut world), ["executor: launch c"]);
+    assert_eq!(launches_and_updates(&mut world), ["executor: launch c"]);
     world.report(connection, 1, status("c", TaskState::Finished));
-    assert_eq!(news(&mut world), ["master: a#1 FAILED, b#1 FINISHED, c#1 FINISHED"]);
+    assert_eq!(launches_and_updates(&mut world), ["master: a#1 FAILED, b#1 FINISHED, c#1 FINISHED"]);
 }
 
 #[test]
@@ -42,18 +42,18 @@ fn successors_of_a_long_task_are_dropped() {
     world.report(connection, 1, status("a", TaskState::Running));
     world.wait(1);
     let told = ["master: a#1 RUNNING", "master: b#1 DROPPED ResourcesUnknown", "master: c#1 DROPPED ResourcesUnknown"];
-    assert_eq!(news(&mut world), told);
+    assert_eq!(launches_and_updates(&mut world), told);
     world.report(connection, 2, status("a", TaskState::Finished));
-    assert_eq!(news(&mut world), ["master: a#2 FINISHED"]);
+    assert_eq!(launches_and_updates(&mut world), ["master: a#2 FINISHED"]);
 }
 
 #[test]
-fn a_killed_successor_is_passed_over() {
+fn a_killed_successor_is_skipped() {
     let (mut world, connection) = with_chain();
     world.kill("b");
-    assert_eq!(news(&mut world), ["master: b#1 KILLED TaskKilledDuringLaunch"]);
+    assert_eq!(launches_and_updates(&mut world), ["master: b#1 KILLED TaskKilledDuringLaunch"]);
     world.report(connection, 1, status("a", TaskState::Finished));
-    assert_eq!(news(&mut world), ["executor: launch c"]);
+    assert_eq!(launches_and_updates(&mut world), ["executor: launch c"]);
 }
 
 /// The master drops waiting successors when the agent registers, and may offer their resources to others.
@@ -65,7 +65,7 @@ fn successors_are_forgotten_with_the_link() {
     world.done();
     world.report(connection, 1, status("a", TaskState::Finished));
     world.wait(2);
-    assert_eq!(news(&mut world), ["master: a#1 FINISHED"]);
+    assert_eq!(launches_and_updates(&mut world), ["master: a#1 FINISHED"]);
 }
 
 #[test]
@@ -74,23 +74,23 @@ fn a_later_part_of_a_launch_joins_its_chain_or_starts_at_once() {
     world.launch(&[successor("c"), successor("d")]);
     for (over, next) in [("a", "b"), ("b", "c"), ("c", "d")] {
         world.report(connection, 1, status(over, TaskState::Finished));
-        assert_eq!(news(&mut world), [format!("executor: launch {next}")]);
+        assert_eq!(launches_and_updates(&mut world), [format!("executor: launch {next}")]);
     }
     world.report(connection, 1, status("d", TaskState::Finished));
     world.done();
     world.launch(&[successor("e"), successor("f")]);
-    assert_eq!(news(&mut world), ["executor: launch e"]);
+    assert_eq!(launches_and_updates(&mut world), ["executor: launch e"]);
 }
 
 #[test]
 fn a_control_drops_only_the_successors_that_still_wait() {
     let (mut world, connection) = with_chain();
     world.report(connection, 1, status("a", TaskState::Finished));
-    assert_eq!(news(&mut world), ["executor: launch b"]);
+    assert_eq!(launches_and_updates(&mut world), ["executor: launch b"]);
     let control = TaskControl { drops_successors: true, ..parse_control(b"control a 0").unwrap() };
     world.master(ToAgent::ControlTask(framework(), control));
-    assert!(news(&mut world).concat().contains("c#1 DROPPED"));
+    assert!(launches_and_updates(&mut world).concat().contains("c#1 DROPPED"));
     world.report(connection, 1, status("b", TaskState::Finished));
-    let after = news(&mut world).concat();
+    let after = launches_and_updates(&mut world).concat();
     assert!(after.contains("b#1 FINISHED") && !after.contains("launch"), "{after}");
 }

@@ -44,7 +44,7 @@ fn nothing_follows_a_terminal_update() {
 }
 
 #[test]
-fn executors_say_only_what_they_may() {
+fn invalid_updates_of_an_executor_are_acknowledged_and_ignored() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);
     let connection = world.attach("built-in", &[], vec![]);
@@ -57,7 +57,7 @@ fn executors_say_only_what_they_may() {
 }
 
 #[test]
-fn what_is_not_acknowledged_is_sent_again_ever_less_often() {
+fn unacknowledged_updates_are_sent_again_with_backoff() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);
     let connection = world.attach("built-in", &[], vec![]);
@@ -96,7 +96,7 @@ fn unacknowledged_updates_go_into_the_registration() {
 }
 
 #[test]
-fn progress_that_nobody_acknowledges_is_let_go_of_and_the_newest_stays() {
+fn the_oldest_updates_are_dropped_if_too_many_are_unacknowledged() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1"), task("b", "cpus:1")]);
     let connection = world.attach("built-in", &[], vec![]);
@@ -172,7 +172,9 @@ fn a_requested_output_is_passed_on_and_not_kept() {
     let mut kept = world.agent.snapshot();
     for effect in effects {
         match effect.body {
-            Body::ToMaster(_, FromAgent::Updates(updates)) => sent.extend(updates.iter().map(|(_, one)| one.output())),
+            Body::ToMaster(_, FromAgent::Updates(updates)) => {
+                sent.extend(updates.iter().map(|(_, status)| status.output()))
+            }
             Body::Append(_, fact) => kept.push(fact),
             _ => {}
         }

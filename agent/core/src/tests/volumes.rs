@@ -23,7 +23,7 @@ fn resident(id: &str) -> Arc<TaskInfo> {
 }
 
 #[test]
-fn what_is_reserved_at_run_time_is_used_as_what_the_agent_has() {
+fn resources_reserved_at_run_time_count_as_unreserved_on_the_agent() {
     let mut world = World::new();
     world.launch(&[resident("a"), resident("b"), task("c", "cpus:1")]);
     assert_eq!(world.agent.view().used.to_string(), "cpus:4;disk:2");

@@ -319,7 +319,7 @@ impl World {
                     self.done.push(format!("machine: start {}", start.info.id));
                 }
                 body => {
-                    self.watch(body);
+                    self.check_message(body);
                     self.done.extend(line(body));
                 }
             }
@@ -327,7 +327,7 @@ impl World {
     }
 
     /// Checks the rules that hold for every message to an executor or a master.
-    fn watch(&mut self, body: &Body) {
+    fn check_message(&mut self, body: &Body) {
         match body {
             Body::ToExecutor(connection, ToExecutor::Launch { tasks, .. }) => {
                 let token = self.attached[connection].clone();
@@ -337,10 +337,14 @@ impl World {
                 }
             }
             Body::ToMaster(_, FromAgent::Updates(updates)) => {
-                updates.iter().for_each(|(_, status)| self.see(status));
+                for (_, status) in updates {
+                    self.check_update(status);
+                }
             }
             Body::ToMaster(_, FromAgent::Register(registration)) => {
-                registration.tasks.iter().flat_map(|task| &task.unacknowledged).for_each(|status| self.see(status));
+                for status in registration.tasks.iter().flat_map(|task| &task.unacknowledged) {
+                    self.check_update(status);
+                }
             }
             _ => {}
         }
@@ -348,7 +352,7 @@ impl World {
 
     /// Checks that updates come in order without gaps, that a repeated update is unchanged, and that none follows a
     /// terminal one.
-    fn see(&mut self, status: &TaskStatus) {
+    fn check_update(&mut self, status: &TaskStatus) {
         let Some(newest) = self.seen.get(&status.task) else {
             self.seen.insert(status.task.clone(), status.clone());
             return;

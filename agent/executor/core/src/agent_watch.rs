@@ -22,7 +22,8 @@ impl AgentWatch {
             ToExecutor::Subscribed { .. } => self.has_heartbeats = false,
             ToExecutor::Acknowledged(numbers) => self.has_heartbeats |= numbers.is_empty(),
             ToExecutor::Launch { tasks, .. } => {
-                self.shortest_limit = tasks.iter().filter_map(|one| limit(&one.task)).chain(self.shortest_limit).min();
+                self.shortest_limit =
+                    tasks.iter().filter_map(|launch| limit(&launch.task)).chain(self.shortest_limit).min();
             }
             _ => {}
         }

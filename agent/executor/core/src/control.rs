@@ -26,7 +26,7 @@ pub enum ControlAction {
 
 /// A task's latest control, and how much of it the executor has carried out.
 #[derive(Debug, Default)]
-pub(crate) struct Controlled {
+pub(crate) struct ControlState {
     wanted: Option<TaskControl>,
     /// A moment at which the task was running, and its run time up to that moment.
     ran: (Monotonic, Duration),
@@ -85,7 +85,7 @@ impl Executor {
         self.resume(id);
         let Some(preemption) = preemption else { return };
         // Count the task as killed from now on, because an exit with 0 after a preemption does not mean success.
-        self.kill_task(id, KillReason::Asked, preemption.kill_policy());
+        self.kill_task(id, KillReason::Requested, preemption.kill_policy());
         if preemption.signal != PreemptionSignal::TERM {
             self.effects.push(Effect::Control(id.clone(), ControlAction::Signal(preemption.signal)));
         }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 pub(crate) struct Health {
     started: Monotonic,
     next: Monotonic,
-    asking: bool,
+    is_probing: bool,
     failures: u32,
     /// The health that was last reported, if any.
     healthy: Option<bool>,
@@ -23,34 +23,41 @@ pub(crate) struct Health {
 #[derive(Debug, PartialEq, Eq)]
 struct Change {
     /// The task's health, if it differs from the last report.
-    news: Option<bool>,
+    new_health: Option<bool>,
     /// Whether the check has failed too often in a row, so that the task must be killed.
     fatal: bool,
 }
 
 impl Health {
     pub(crate) fn new(check: &HealthCheck, now: Monotonic) -> Self {
-        Self { started: now, next: now + check.delay, asking: false, failures: 0, healthy: None, has_started: false }
+        Self {
+            started: now,
+            next: now + check.delay,
+            is_probing: false,
+            failures: 0,
+            healthy: None,
+            has_started: false,
+        }
     }
 
     pub(crate) fn next_probe(&self) -> Option<Monotonic> {
-        (!self.asking).then_some(self.next)
+        (!self.is_probing).then_some(self.next)
     }
 
     pub(crate) fn healthy(&self) -> Option<bool> {
         self.healthy
     }
 
-    fn on_answer(&mut self, check: &HealthCheck, healthy: bool, now: Monotonic) -> Change {
-        self.asking = false;
+    fn on_result(&mut self, check: &HealthCheck, healthy: bool, now: Monotonic) -> Change {
+        self.is_probing = false;
         self.has_started |= healthy || now >= self.started + check.grace_period;
         if !self.has_started {
-            return Change { news: None, fatal: false };
+            return Change { new_health: None, fatal: false };
         }
         self.failures = if healthy { 0 } else { self.failures + 1 };
-        let news = (self.healthy != Some(healthy)).then_some(healthy);
+        let new_health = (self.healthy != Some(healthy)).then_some(healthy);
         self.healthy = Some(healthy);
-        Change { news, fatal: check.consecutive_failures > 0 && self.failures >= check.consecutive_failures }
+        Change { new_health, fatal: check.consecutive_failures > 0 && self.failures >= check.consecutive_failures }
     }
 }
 
@@ -63,7 +70,7 @@ impl Executor {
         if health.next_probe().is_none_or(|due| due > now) {
             return;
         }
-        health.asking = true;
+        health.is_probing = true;
         health.next = now + check.interval;
         self.effects.push(Effect::Probe(Arc::clone(&task.launch), container.clone()));
     }
@@ -73,11 +80,11 @@ impl Executor {
         let Some(task) = self.tasks.get_mut(id) else { return };
         let Some(check) = task.launch.task.health_check.clone() else { return };
         let Phase::Running { health: Some(health), .. } = &mut task.phase else { return };
-        let change = health.on_answer(&check, result.is_ok(), now);
+        let change = health.on_result(&check, result.is_ok(), now);
         if task.kill.is_some() {
             return;
         }
-        if let Some(healthy) = change.news {
+        if let Some(healthy) = change.new_health {
             let message = match &result {
                 Ok(()) => String::new(),
                 Err(answer) => format!("unhealthy: {answer}"),

@@ -21,19 +21,19 @@ impl Executor {
                 self.agent = Some(agent);
                 self.kill_grace = kill_grace;
                 self.subscribed = true;
-                self.unknown = false;
+                self.is_unknown_to_agent = false;
             }
             ToExecutor::Launch { tasks, group } => self.on_launch(tasks, group),
             ToExecutor::Kill { tasks, policy } => {
                 for task in tasks {
-                    self.kill_task(&task, KillReason::Asked, policy);
+                    self.kill_task(&task, KillReason::Requested, policy);
                 }
             }
             ToExecutor::Acknowledged(numbers) => self.on_acknowledged(numbers),
             ToExecutor::Message(data) => self.on_message(&data),
             ToExecutor::ControlTask(control) => self.on_control(control),
             ToExecutor::Shutdown { grace } => {
-                self.unknown = !self.subscribed;
+                self.is_unknown_to_agent = !self.subscribed;
                 self.on_shutdown(grace);
             }
             ToExecutor::FrameworkRemoved => self.on_shutdown(None),
@@ -76,11 +76,11 @@ impl Executor {
         let is_ready = uris.is_empty() && (is_plain || is_contained);
         // Only slow steps get a STARTING update.
         let fetches = uris.iter().any(|uri| !uri.is_secret()).then_some("fetching files");
-        let words = fetches.or(is_contained.then_some("starting the container"));
+        let progress = fetches.or(is_contained.then_some("starting the container"));
         task.phase = if is_ready { Phase::Starting } else { Phase::Preparing };
         self.effects.push(if is_ready { Effect::Start(launch) } else { Effect::Prepare(launch) });
-        if let Some(words) = words {
-            self.on_progress(id, words.to_owned());
+        if let Some(progress) = progress {
+            self.on_progress(id, progress.to_owned());
         }
     }
 
@@ -190,9 +190,11 @@ impl Executor {
             Adoption::Running { container, ran } => self.on_running(id, container, ran),
             Adoption::Exited(exit) => self.on_exited(id, exit),
             Adoption::Unstarted => {
-                let dropped = self.tasks.get(id).map(|task| status(task, TaskState::Dropped, self.now.wall));
-                let why = "its executor ended, and nothing of the task was found";
-                dropped.into_iter().for_each(|status| self.end(id, status.because(Reason::ExecutorTerminated, why)));
+                if let Some(task) = self.tasks.get(id) {
+                    let dropped = status(task, TaskState::Dropped, self.now.wall);
+                    let why = "its executor ended, and nothing of the task was found";
+                    self.end(id, dropped.because(Reason::ExecutorTerminated, why));
+                }
             }
             Adoption::Lost(message) => self.fail(id, Reason::ExecutorTerminated, message),
         }
@@ -202,7 +204,7 @@ impl Executor {
         self.shutting_down = true;
         let running: Vec<TaskId> = self.tasks.keys().cloned().collect();
         for id in running {
-            self.kill_task(&id, KillReason::Asked, KillPolicy { grace, ..KillPolicy::UNDRAINED });
+            self.kill_task(&id, KillReason::Requested, KillPolicy { grace, ..KillPolicy::UNDRAINED });
         }
     }
 }

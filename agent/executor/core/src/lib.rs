@@ -70,7 +70,7 @@ pub struct Executor {
     /// Whether the agent has accepted the subscription on this connection.
     subscribed: bool,
     /// Whether the agent does not know this executor. If so, its updates will never be acknowledged.
-    unknown: bool,
+    is_unknown_to_agent: bool,
     agent_watch: agent_watch::AgentWatch,
     kill_grace: Duration,
     /// The scripts that the operator has configured on the agent.
@@ -83,7 +83,7 @@ pub struct Executor {
     now: Now,
     effects: Vec<Effect>,
     /// The updates that the current inputs have caused. They are sent together.
-    fresh: Vec<proto_types::executor_messages::NumberedStatus>,
+    new_updates: Vec<proto_types::executor_messages::NumberedStatus>,
 }
 
 impl Executor {
@@ -94,7 +94,7 @@ impl Executor {
             agent: None,
             connected: false,
             subscribed: false,
-            unknown: false,
+            is_unknown_to_agent: false,
             agent_watch: agent_watch::AgentWatch::default(),
             kill_grace: KILL_GRACE,
             scripts: Vec::new(),
@@ -105,7 +105,7 @@ impl Executor {
             shutting_down: false,
             now,
             effects: Vec::new(),
-            fresh: Vec::new(),
+            new_updates: Vec::new(),
         }
     }
 
@@ -116,7 +116,7 @@ impl Executor {
             self.on_input(input);
         }
         self.send_new_updates();
-        if self.shutting_down && (self.tasks.is_empty() || self.unknown && self.runs_nothing()) {
+        if self.shutting_down && (self.tasks.is_empty() || self.is_unknown_to_agent && self.runs_nothing()) {
             self.effects.push(Effect::Exit);
         }
         effects.append(&mut self.effects);

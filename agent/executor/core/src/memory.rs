@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_task_above_its_request_is_told_why_it_went_first() {
+    fn the_oom_message_explains_a_limit_above_the_request() {
         assert_eq!(task_oom_cause(256, true, false), "it used more than its 256 MiB of memory");
         for (limit, is_machine_full) in [(256, true), (0, false)] {
             assert!(task_oom_cause(limit, true, is_machine_full).contains("above their request go first"));

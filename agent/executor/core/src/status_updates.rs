@@ -20,22 +20,22 @@ impl Executor {
         task.number += 1;
         let numbered = NumberedStatus { number: task.number, status };
         task.updates.push_back(numbered.clone());
-        self.fresh.push(numbered);
+        self.new_updates.push(numbered);
     }
 
     /// Sends the updates that the current inputs have caused. Without a connection, they go out with the next
     /// subscription.
     pub(crate) fn send_new_updates(&mut self) {
-        let fresh = std::mem::take(&mut self.fresh);
-        if self.connected && !fresh.is_empty() {
-            self.send(FromExecutor::Updates(fresh));
+        let new_updates = std::mem::take(&mut self.new_updates);
+        if self.connected && !new_updates.is_empty() {
+            self.send(FromExecutor::Updates(new_updates));
         }
     }
 
     pub(crate) fn on_connected(&mut self) {
         self.connected = true;
         self.subscribed = false;
-        self.fresh.clear();
+        self.new_updates.clear();
         let running = self.tasks.iter().filter(|(_, task)| !task.is_over());
         let subscription = Subscription {
             framework: self.identity.framework.clone(),

@@ -21,7 +21,7 @@ pub(crate) struct Task {
     pub(crate) kill: Option<Kill>,
     /// When the task reaches its time limit.
     pub(crate) deadline: Option<Monotonic>,
-    pub(crate) control: crate::control::Controlled,
+    pub(crate) control: crate::control::ControlState,
     pub(crate) progress: String,
     /// The message for the task's RUNNING updates.
     pub(crate) warning: String,
@@ -67,17 +67,17 @@ pub(crate) enum Stage {
     /// The task keeps serving while load balancers take it out of use. Its grace period starts at `until`.
     Draining { until: Monotonic, grace: Duration },
     /// The task gets SIGTERM, and must exit by `until`.
-    Asked { until: Monotonic },
+    Terminating { until: Monotonic },
     /// The task gets SIGKILL. The signal is repeated at `again` if the task still runs.
     Hard { again: Monotonic },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum KillReason {
-    Asked,
+    Requested,
     /// Another task of the group has ended in a state other than FINISHED.
     Group,
-    TooLong,
+    TimeLimit,
     /// The agent has been away for longer than the task allows.
     NoAgent,
     /// The task's health check has failed too often. The value is the last error.
@@ -98,7 +98,7 @@ impl Task {
             phase,
             kill: None,
             deadline: None,
-            control: crate::control::Controlled::default(),
+            control: crate::control::ControlState::default(),
             progress: String::new(),
             warning: String::new(),
             oom_cause: None,
@@ -146,18 +146,18 @@ impl Stage {
     /// When the next stage begins.
     fn until(self) -> Monotonic {
         match self {
-            Self::Draining { until, .. } | Self::Asked { until } | Self::Hard { again: until } => until,
+            Self::Draining { until, .. } | Self::Terminating { until } | Self::Hard { again: until } => until,
         }
     }
 
     /// Returns the stage that the kill has reached at this time.
     pub(crate) fn at(self, now: Monotonic) -> Self {
         match self {
-            Self::Draining { until, grace } if until <= now => Self::Asked { until: now + grace }.at(now),
-            Self::Asked { until } | Self::Hard { again: until } if until <= now => {
+            Self::Draining { until, grace } if until <= now => Self::Terminating { until: now + grace }.at(now),
+            Self::Terminating { until } | Self::Hard { again: until } if until <= now => {
                 Self::Hard { again: now + SIGKILL_INTERVAL }
             }
-            Self::Draining { .. } | Self::Asked { .. } | Self::Hard { .. } => self,
+            Self::Draining { .. } | Self::Terminating { .. } | Self::Hard { .. } => self,
         }
     }
 
@@ -169,7 +169,7 @@ impl Stage {
                 until: sooner(until, policy.drain),
                 grace: policy.grace.map_or(grace, |given| given.min(grace)),
             },
-            Self::Asked { until } => Self::Asked { until: sooner(until, policy.grace) },
+            Self::Terminating { until } => Self::Terminating { until: sooner(until, policy.grace) },
             Self::Hard { .. } => self,
         }
     }
@@ -178,7 +178,7 @@ impl Stage {
     pub(crate) const fn signal(self) -> Option<bool> {
         match self {
             Self::Draining { .. } => None,
-            Self::Asked { .. } => Some(false),
+            Self::Terminating { .. } => Some(false),
             Self::Hard { .. } => Some(true),
         }
     }

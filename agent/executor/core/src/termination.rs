@@ -21,7 +21,7 @@ impl Executor {
         if task.kill.is_some() {
             self.continue_kill(id);
         } else if task.deadline.is_some_and(|deadline| deadline <= self.now.monotonic) {
-            self.kill_task(id, KillReason::TooLong, KillPolicy::UNDRAINED);
+            self.kill_task(id, KillReason::TimeLimit, KillPolicy::UNDRAINED);
         }
     }
 
@@ -127,7 +127,7 @@ impl Executor {
             }
             Exit::Unknown(ref message) => status = status.because(Reason::ExecutorTerminated, message.clone()),
         }
-        note(&mut status, &exit);
+        set_exit_status(&mut status, &exit);
         self.end(id, status);
     }
 
@@ -136,10 +136,10 @@ impl Executor {
         let Some(kill) = &task.kill else { return };
         let mut status = status(task, TaskState::Killed, self.now.wall);
         match (&kill.why, &exit) {
-            (KillReason::Asked, None) => {
+            (KillReason::Requested, None) => {
                 status = status.because(Reason::TaskKilledDuringLaunch, "killed before it was started");
             }
-            (KillReason::Asked, Some(exit)) => match exit.oom_cause() {
+            (KillReason::Requested, Some(exit)) => match exit.oom_cause() {
                 Some(why) => {
                     let message = format!("killed on request; one of its processes was killed before, because {why}");
                     status = status.because(Reason::ContainerLimitationMemory, message);
@@ -152,7 +152,7 @@ impl Executor {
             (KillReason::NoAgent, _) => {
                 status = status.because(Reason::AgentDisconnected, "killed because its agent was down for too long");
             }
-            (KillReason::TooLong, _) => {
+            (KillReason::TimeLimit, _) => {
                 let time = task.time_limit().unwrap_or_default();
                 let message = format!("killed because it ran longer than {} s", time.as_secs_f64());
                 status.state = TaskState::Failed;
@@ -171,7 +171,7 @@ impl Executor {
             }
         }
         if let Some(exit) = &exit {
-            note(&mut status, exit);
+            set_exit_status(&mut status, exit);
         }
         self.end(id, status);
     }
@@ -196,17 +196,17 @@ impl Executor {
         }
         status.data = std::mem::take(&mut task.termination_report);
         let group = task.group;
-        let well = status.state == TaskState::Finished;
+        let has_succeeded = status.state == TaskState::Finished;
         self.remember_ended(id.clone());
         self.report(id, status);
-        let Some(group) = group.filter(|_| !well) else { return };
+        let Some(group) = group.filter(|_| !has_succeeded) else { return };
         for other in self.tasks.take_group(group) {
             self.kill_task(&other, KillReason::Group, KillPolicy::UNDRAINED);
         }
     }
 }
 
-fn note(status: &mut TaskStatus, exit: &Exit) {
+fn set_exit_status(status: &mut TaskStatus, exit: &Exit) {
     match exit {
         Exit::Code(code) | Exit::Explained { code, .. } | Exit::AfterPermissionError(code) => {
             status.exit_code = Some(*code)

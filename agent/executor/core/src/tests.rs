@@ -206,7 +206,7 @@ fn a_kill_for_memory_is_reported_however_the_task_ends() {
 }
 
 #[test]
-fn a_failure_says_how() {
+fn a_failed_task_reports_how_it_exited() {
     let mut world = World::new();
     for (name, exit, message) in [
         ("a", Exit::Code(3), "exited with code 3"),
@@ -275,7 +275,7 @@ fn a_task_is_drained_before_it_is_asked_to_end() {
 }
 
 #[test]
-fn a_drain_ends_when_somebody_says_so() {
+fn an_undrained_kill_or_a_shutdown_ends_a_drain() {
     let mut world = World::new();
     for name in ["told", "stopped"] {
         world.run(served(task(name)));
@@ -300,7 +300,7 @@ fn a_task_that_ends_while_it_is_drained_was_killed() {
 }
 
 #[test]
-fn what_nobody_uses_is_not_drained() {
+fn unhealthy_and_starting_tasks_are_not_drained() {
     let mut world = World::new();
     world.run(served(checked("sick")));
     world.advance(16);
@@ -314,7 +314,7 @@ fn what_nobody_uses_is_not_drained() {
 }
 
 #[test]
-fn a_task_that_another_start_takes_over_is_drained_on() {
+fn an_adopted_task_is_drained_before_it_is_stopped() {
     let mut world = World::new();
     world.launch(&[served(task("t"))], false, true);
     world.kill("t");
@@ -374,7 +374,7 @@ fn a_process_finds_its_directories_when_it_begins() {
 }
 
 #[test]
-fn a_task_that_cannot_be_read_is_told_once_and_what_runs_of_it_ends() {
+fn an_unreadable_task_is_reported_once_and_its_processes_are_killed() {
     let mut world = World::new();
     world.give(Input::Unreadable { task: id("t"), message: "sandbox: is required".to_owned() });
     assert_eq!(world.signals(), [("t".to_owned(), true)]);
@@ -431,7 +431,7 @@ fn what_runs_too_long_fails() {
 }
 
 #[test]
-fn the_time_that_a_task_may_run_goes_on_when_it_is_taken_over() {
+fn the_time_limit_of_an_adopted_task_counts_from_its_first_start() {
     let mut world = World::new();
     let info = TaskInfo { max_completion_time: Some(Duration::from_secs(60)), ..task("t") };
     world.launch(&[info], false, true);
@@ -443,7 +443,7 @@ fn the_time_that_a_task_may_run_goes_on_when_it_is_taken_over() {
 }
 
 #[test]
-fn health_is_told_when_it_changes_and_kills_when_it_stays_bad() {
+fn health_changes_are_reported_and_repeated_failures_kill_the_task() {
     let mut world = World::new();
     world.run(checked("t"));
     world.advance(1);
@@ -490,7 +490,7 @@ fn a_kill_for_health_names_an_earlier_kill_for_memory() {
 }
 
 #[test]
-fn failures_are_forgiven_only_until_it_is_healthy() {
+fn the_grace_period_of_a_health_check_ends_with_the_first_success() {
     let mut world = World::new();
     let mut task = checked("t");
     task.health_check = task.health_check.map(|check| HealthCheck { grace_period: Duration::from_secs(1000), ..check });

@@ -84,7 +84,7 @@ impl ConditionKind {
         Self::HasCopy,
     ];
 
-    const fn row(self) -> (&'static str, Scope, &'static str) {
+    const fn properties(self) -> (&'static str, Scope, &'static str) {
         match self {
             Self::DiskFull => ("disk_full", Scope::Everything, "has a full disk"),
             Self::Unwritable => ("unwritable", Scope::Everything, "cannot write to its disk"),
@@ -105,7 +105,7 @@ impl ConditionKind {
     /// The kind's name in the API and in metrics, such as `disk_full`.
     #[must_use]
     pub const fn name(self) -> &'static str {
-        self.row().0
+        self.properties().0
     }
 
     /// The kind with this [`Self::name`].
@@ -117,19 +117,19 @@ impl ConditionKind {
     /// A short phrase that follows the agent's name, such as `has a full disk`.
     #[must_use]
     pub const fn title(self) -> &'static str {
-        self.row().2
+        self.properties().2
     }
 
     /// Whether the agent takes no work at all.
     #[must_use]
     pub const fn stops_all_work(self) -> bool {
-        matches!(self.row().1, Scope::Everything)
+        matches!(self.properties().1, Scope::Everything)
     }
 
     /// Whether this is only a warning, so that the agent still takes all work.
     #[must_use]
     pub const fn is_warning(self) -> bool {
-        matches!(self.row().1, Scope::Nothing)
+        matches!(self.properties().1, Scope::Nothing)
     }
 }
 
@@ -165,7 +165,7 @@ impl AgentCondition {
     /// user.
     #[must_use]
     pub fn affects(&self, image: Option<&str>, user: Option<&str>) -> bool {
-        match self.kind.row().1 {
+        match self.kind.properties().1 {
             Scope::Everything => true,
             Scope::Containers => image.is_some(),
             Scope::Image => image == Some(&self.subject),
@@ -186,7 +186,7 @@ impl AgentCondition {
     pub fn reason(&self) -> String {
         let message = &self.message;
         let subject = &self.subject;
-        match self.kind.row().1 {
+        match self.kind.properties().1 {
             Scope::Everything => format!("{message} The agent takes no new work until this passes."),
             Scope::Containers => format!("{message} The agent takes no containers until this passes."),
             Scope::Image => format!("{message} For now, containers of {subject} go to other agents."),

@@ -21,9 +21,10 @@ pub fn has_agent(
     agent: &AgentInfo,
 ) -> bool {
     if hosts.is_none() && constraints.len() == 0 {
-        return lists(agent).any(|list| items(&list).any(|one| one == name));
+        return lists(agent).any(|list| items(&list).any(|partition| partition == name));
     }
-    hosts.is_none_or(|list| lists_host(list, &agent.hostname)) && constraints.all(|one| meets_any(agent, one.as_ref()))
+    hosts.is_none_or(|list| lists_host(list, &agent.hostname))
+        && constraints.all(|alternatives| meets_any(agent, alternatives.as_ref()))
 }
 
 /// The values of the agent's attribute `partition`, which may occur several times.
@@ -57,7 +58,7 @@ pub fn alternatives(text: &str) -> Result<Vec<Constraint>, &str> {
     // `name=a|b` is one constraint with the value `a|b`, as in earlier releases.
     let is_one_value = text.split_once('=').is_some_and(|(name, value)| !name.contains('|') && !value.contains('='));
     let several = text.split('|').map(alternative).collect::<Result<_, _>>().ok().filter(|_| !is_one_value);
-    several.map_or_else(|| alternative(text).map(|one| vec![one]), Ok)
+    several.map_or_else(|| alternative(text).map(|constraint| vec![constraint]), Ok)
 }
 
 fn alternative(text: &str) -> Result<Constraint, &str> {

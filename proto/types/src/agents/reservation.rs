@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_set_aside_is_taken_from_what_is_for_everybody() {
+    fn a_reservation_is_taken_from_the_unreserved_resources() {
         let reservation = info("cpus:2;disk:10;ports:[5-6]", &[("v", 100)]);
         let before: Resources = "cpus:4;cpus(b):1;disk:500;ports:[1-9]".parse().unwrap();
         let total = ReservationInfo::apply(&before, [&reservation]);

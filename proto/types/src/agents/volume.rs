@@ -106,6 +106,6 @@ impl VolumeInfo {
 /// mount path. For other tasks, the mount path is the default.
 fn path_of<'a>(task: &'a TaskInfo, id: &VolumeId) -> Option<&'a String> {
     let mut directories = task.command.directories.iter().filter(|_| task.options.app_id.is_none());
-    let mounted = directories.find(|one| matches!(&one.source, DirectorySource::Volume(own) if own == id));
+    let mounted = directories.find(|directory| matches!(&directory.source, DirectorySource::Volume(own) if own == id));
     task.options.volume_paths.get(id).or(mounted.map(|directory| &directory.path))
 }

@@ -41,8 +41,8 @@ impl fmt::Display for Release {
 
 /// Whether two versions are more than one release apart. False if one of the texts is not a version.
 #[must_use]
-pub fn are_far_apart(one: &str, other: &str) -> bool {
-    Release::of(one).zip(Release::of(other)).is_some_and(|(one, other)| one.is_far_from(other))
+pub fn are_far_apart(version: &str, other: &str) -> bool {
+    Release::of(version).zip(Release::of(other)).is_some_and(|(version, other)| version.is_far_from(other))
 }
 
 /// A newer release wrote the stored state, and this one cannot read it.
@@ -73,8 +73,12 @@ mod tests {
         let near = [("0.2.0", "0.2.9"), ("0.1.0", "0.2.5"), ("0.9.3", "0.10.0"), ("0.7.0", "1.0.2"), ("0.2.0", "test")];
         let far = [("0.1.9", "0.3.0"), ("0.2.0", "0.10.0"), ("0.7.0", "1.1.0"), ("0.2.0", "2.0.0-rc.1")];
         for (pairs, expected) in [(&near[..], false), (&far[..], true)] {
-            for (one, other) in pairs {
-                assert_eq!([are_far_apart(one, other), are_far_apart(other, one)], [expected; 2], "{one} and {other}");
+            for (version, other) in pairs {
+                assert_eq!(
+                    [are_far_apart(version, other), are_far_apart(other, version)],
+                    [expected; 2],
+                    "{version} and {other}"
+                );
             }
         }
     }

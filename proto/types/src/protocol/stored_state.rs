@@ -149,10 +149,10 @@ mod tests {
 
     #[test]
     fn parts_stay_small_and_lose_nothing() {
-        let all = changes(&[("a", Some(100_000)), ("b", Some(VALUE_BYTES_MAX)), ("c", None), ("d", Some(5))]);
-        let parts = all.clone().into_parts();
+        let written = changes(&[("a", Some(100_000)), ("b", Some(VALUE_BYTES_MAX)), ("c", None), ("d", Some(5))]);
+        let parts = written.clone().into_parts();
         assert_eq!(format!("{parts:?}"), r#"[{"a", "b"}, {"c", "d"}]"#);
-        assert_eq!(Changes(parts.into_iter().flat_map(|part| part.0).collect()), all);
+        assert_eq!(Changes(parts.into_iter().flat_map(|part| part.0).collect()), written);
         assert_eq!(Changes::default().into_parts().len(), 1);
     }
 }

@@ -66,7 +66,7 @@ impl Weigh for NumberedEvent {
             Event::Rescinded(offers) => offers.len() * BASE,
             Event::Updates(statuses) => statuses.iter().map(Weigh::weight).sum(),
             Event::Message { data, .. } => data.len(),
-            Event::AgentNotices(all) => all.notices.iter().map(Weigh::weight).sum(),
+            Event::AgentNotices(changes) => changes.notices.iter().map(Weigh::weight).sum(),
             Event::StoredState { entries, .. } => entries.weight(),
             Event::Standby { .. }
             | Event::Subscribed { .. }
@@ -79,7 +79,7 @@ impl Weigh for NumberedEvent {
 
 impl Weigh for crate::demand::OfferDetails {
     fn weight(&self) -> usize {
-        let conditions = self.conditions.iter().map(|one| BASE + texts([&one.subject, &one.message]));
+        let conditions = self.conditions.iter().map(|condition| BASE + texts([&condition.subject, &condition.message]));
         (self.executors.len() + self.kept.len() + self.used_on_every_agent.iter().count()) * 2 * BASE
             + conditions.sum::<usize>()
     }
@@ -272,28 +272,28 @@ impl Weigh for Labels {
 }
 
 /// Splits a list into batches with an estimated size of at most `max`. A larger item gets a batch of its own.
-pub fn batches<T: Weigh>(things: impl IntoIterator<Item = T>, max: usize) -> Vec<Vec<T>> {
-    batches_by(things, max, Weigh::weight)
+pub fn batches<T: Weigh>(items: impl IntoIterator<Item = T>, max: usize) -> Vec<Vec<T>> {
+    batches_by(items, max, Weigh::weight)
 }
 
 /// Like [`batches`], with another measure of weight.
-pub fn batches_by<T>(things: impl IntoIterator<Item = T>, max: usize, weigh: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
-    let mut pieces: Vec<Vec<T>> = Vec::new();
+pub fn batches_by<T>(items: impl IntoIterator<Item = T>, max: usize, weigh: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
+    let mut batches: Vec<Vec<T>> = Vec::new();
     let mut weight = 0;
-    for thing in things {
-        let more = weigh(&thing);
-        match pieces.last_mut().filter(|_| weight + more <= max) {
-            Some(piece) => {
-                weight += more;
-                piece.push(thing);
+    for item in items {
+        let item_weight = weigh(&item);
+        match batches.last_mut().filter(|_| weight + item_weight <= max) {
+            Some(batch) => {
+                weight += item_weight;
+                batch.push(item);
             }
             None => {
-                weight = more;
-                pieces.push(vec![thing]);
+                weight = item_weight;
+                batches.push(vec![item]);
             }
         }
     }
-    pieces
+    batches
 }
 
 impl<T: Weigh + ?Sized> Weigh for std::sync::Arc<T> {
@@ -320,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_holds_what_fits() {
+    fn batches_stay_within_the_limit_except_for_one_large_item() {
         assert_eq!(cut(&[]), [[0; 0]; 0]);
         assert_eq!(cut(&[4, 6, 1]), [vec![4, 6], vec![1]]);
         assert_eq!(cut(&[3, 50, 3]), [vec![3], vec![50], vec![3]]);

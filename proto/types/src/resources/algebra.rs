@@ -95,10 +95,10 @@ impl Resources {
     /// time, which only the master tracks.
     #[must_use]
     pub fn as_registered(&self) -> Self {
-        let own = |kind: &Kind| {
+        let is_registered = |kind: &Kind| {
             kind.volume.is_none() && kind.reservation.as_ref().is_none_or(|reservation| reservation.id.is_none())
         };
-        if self.0.iter().all(|resource| own(&resource.kind)) {
+        if self.0.iter().all(|resource| is_registered(&resource.kind)) {
             return self.clone();
         }
         self.0

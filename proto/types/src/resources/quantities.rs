@@ -108,14 +108,18 @@ impl Quantities {
 
     /// Adds all of `other`.
     pub fn join(&mut self, other: &Self) {
-        other.iter().for_each(|(name, amount)| self.change(name, |mine| mine + *amount));
+        for (name, amount) in other.iter() {
+            self.change(name, |mine| mine + *amount);
+        }
     }
 
     /// Returns these amounts minus `other`, stopping at zero.
     #[must_use]
     pub fn minus(&self, other: &Self) -> Self {
         let mut left = self.clone();
-        other.iter().for_each(|(name, amount)| left.change(name, |mine| mine.saturating_sub(*amount)));
+        for (name, amount) in other.iter() {
+            left.change(name, |mine| mine.saturating_sub(*amount));
+        }
         left
     }
 

@@ -80,7 +80,7 @@ impl Ranges {
     /// The numbers that are in either set.
     #[must_use]
     pub fn union(&self, other: &Self) -> Self {
-        let mut all = Vec::with_capacity(self.0.len() + other.0.len());
+        let mut sorted = Vec::with_capacity(self.0.len() + other.0.len());
         let mut left = self.0.iter().peekable();
         let mut right = other.0.iter().peekable();
         while let Some(next) = match (left.peek(), right.peek()) {
@@ -94,9 +94,9 @@ impl Ranges {
             (Some(_), None) => left.next(),
             _ => right.next(),
         } {
-            all.push(*next);
+            sorted.push(*next);
         }
-        Self::merged(all)
+        Self::merged(sorted)
     }
 
     /// The numbers of this set that are not in `other`.
@@ -106,7 +106,7 @@ impl Ranges {
         let mut holes = other.0.iter().peekable();
         for &(mut start, end) in &self.0 {
             while holes.next_if(|hole| hole.1 < start).is_some() {}
-            let mut whole = true;
+            let mut has_rest = true;
             while let Some(&&(first, last)) = holes.peek() {
                 if first > end {
                     break;
@@ -115,13 +115,13 @@ impl Ranges {
                     left.push((start, first - 1));
                 }
                 if last >= end {
-                    whole = false;
+                    has_rest = false;
                     break;
                 }
                 start = last + 1;
                 holes.next();
             }
-            if whole {
+            if has_rest {
                 left.push((start, end));
             }
         }

@@ -34,7 +34,7 @@ impl ResolvedImage {
     /// image stores.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
-        let agree = |one: &Option<String>, other: &Option<String>| one.is_some() && one == other;
+        let agree = |mine: &Option<String>, theirs: &Option<String>| mine.is_some() && mine == theirs;
         self.id == other.id || agree(&self.digest, &other.digest) || agree(&self.content, &other.content)
     }
 

@@ -30,7 +30,7 @@ impl KillPolicy {
     /// changes nothing.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
-        let least = |one: Option<Duration>, other: Option<Duration>| one.into_iter().chain(other).min();
+        let least = |first: Option<Duration>, second: Option<Duration>| first.into_iter().chain(second).min();
         Self { drain: least(self.drain, other.drain), grace: least(self.grace, other.grace) }
     }
 }
@@ -44,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repeated_kill_takes_no_time_and_gives_none() {
+    fn combined_policies_keep_the_shorter_times() {
         let first = policy(Some(60), None);
         assert_eq!(first.and(KillPolicy::default()), first);
         assert_eq!(first.and(policy(Some(90), Some(5))), policy(Some(60), Some(5)));

@@ -104,7 +104,9 @@ impl FromStr for ResourceLimits {
             let (name, value) = part.split_once(':').ok_or_else(malformed)?;
             let limit = match value.trim() {
                 "unlimited" => Limit::Unlimited,
-                amount => Limit::Amount(amount.parse().ok().filter(|one| *one > Scalar::ZERO).ok_or_else(malformed)?),
+                amount => {
+                    Limit::Amount(amount.parse().ok().filter(|amount| *amount > Scalar::ZERO).ok_or_else(malformed)?)
+                }
             };
             match name.trim() {
                 "cpus" if limits.cpus.is_none() => limits.cpus = Some(limit),
@@ -224,7 +226,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_read_is_written_with_the_same_meaning(text in "((cpus|mem|.):(unlimited|[0-9.]{0,6}|.);?){0,3}") {
+        fn limits_round_trip_through_text(text in "((cpus|mem|.):(unlimited|[0-9.]{0,6}|.);?){0,3}") {
             if let Ok(limits) = text.parse::<ResourceLimits>() {
                 prop_assert_eq!(limits.to_string().parse::<ResourceLimits>(), Ok(limits));
             }

@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_never_ran_is_dropped() {
+    fn only_a_task_that_never_ran_can_be_dropped() {
         let may = TaskState::ALL.into_iter().filter(|from| from.may_become(TaskState::Dropped));
         assert_eq!(may.collect::<Vec<_>>(), [TaskState::Staging, TaskState::Starting, TaskState::Unreachable]);
     }

@@ -8,7 +8,9 @@ pub const OWNER: &str = "proffer-owner";
 /// Whether a task can name this user: a name or a number, without a group.
 #[must_use]
 pub fn is_user_name(user: &str) -> bool {
-    !user.contains(|one: char| matches!(one, '/' | ':') || one.is_whitespace() || one.is_control())
+    !user.contains(|character: char| {
+        matches!(character, '/' | ':') || character.is_whitespace() || character.is_control()
+    })
 }
 
 /// An owner's Unix id. As a task's user, it is written `NAME=NUMBER`, which is never the name of an account.
@@ -25,7 +27,7 @@ impl UnixId {
     /// Creates an id. It shortens a long name, and replaces each character that is not safe in `/etc/passwd` by a dash.
     #[must_use]
     pub fn new(name: &str, number: u32) -> Self {
-        let plain = name.chars().map(|one| if is_plain(one) { one } else { '-' });
+        let plain = name.chars().map(|character| if is_plain(character) { character } else { '-' });
         Self { name: plain.take(Self::NAME_BYTES_MAX).collect(), number }
     }
 
@@ -50,8 +52,8 @@ impl UnixId {
     }
 }
 
-const fn is_plain(one: char) -> bool {
-    one.is_ascii_alphanumeric() || matches!(one, '.' | '_' | '-')
+const fn is_plain(character: char) -> bool {
+    character.is_ascii_alphanumeric() || matches!(character, '.' | '_' | '-')
 }
 
 impl fmt::Display for UnixId {

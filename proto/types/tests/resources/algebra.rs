@@ -41,22 +41,22 @@ fn resource() -> impl Strategy<Value = Resource> {
 }
 
 fn bag() -> impl Strategy<Value = Resources> {
-    vec(resource(), 0..8).prop_map(|all| all.into_iter().collect())
+    vec(resource(), 0..8).prop_map(|resources| resources.into_iter().collect())
 }
 
 fn scalar_bag() -> impl Strategy<Value = Resources> {
-    bag().prop_map(|bag| bag.iter().filter(|one| matches!(one.value, Value::Scalar(_))).cloned().collect())
+    bag().prop_map(|bag| bag.iter().filter(|resource| matches!(resource.value, Value::Scalar(_))).cloned().collect())
 }
 
 /// Generates resources that the text form can express. They have no volumes, are not revocable, and have no
 /// reservations that were made at run time.
 fn plain_bag() -> impl Strategy<Value = Resources> {
-    vec((value(), option::of(role())), 0..8).prop_map(|all| {
+    vec((value(), option::of(role())), 0..8).prop_map(|entries| {
         let resource = |((name, value), role): (_, Option<Role>)| {
             let reservation = role.map(|role| Box::new(Reservation { role, id: None }));
             Resource { kind: Kind { reservation, ..Kind::plain(name) }, value }
         };
-        all.into_iter().map(resource).collect()
+        entries.into_iter().map(resource).collect()
     })
 }
 
@@ -74,31 +74,35 @@ fn sum(a: &Resources, b: &Resources) -> Resources {
 
 /// Checks that the resources are in canonical form.
 fn check(bag: &Resources) -> Result<(), TestCaseError> {
-    let all: Vec<_> = bag.iter().collect();
-    prop_assert!(all.iter().all(|resource| !resource.value.is_empty()), "{}", bag);
-    prop_assert!(all.windows(2).all(|two| two[0].kind < two[1].kind), "{}", bag);
+    let resources: Vec<_> = bag.iter().collect();
+    prop_assert!(resources.iter().all(|resource| !resource.value.is_empty()), "{}", bag);
+    prop_assert!(resources.windows(2).all(|two| two[0].kind < two[1].kind), "{}", bag);
     // The cached sums must agree with the list after every change.
     let sums = |counts: fn(&Resource) -> bool| -> Quantities {
-        let amount = |one: &Resource| if let Value::Scalar(amount) = one.value { amount } else { Scalar::ZERO };
-        bag.iter().filter(|one| counts(one)).map(|one| (one.kind.name.clone(), amount(one))).collect()
+        let amount =
+            |resource: &Resource| if let Value::Scalar(amount) = resource.value { amount } else { Scalar::ZERO };
+        bag.iter()
+            .filter(|resource| counts(resource))
+            .map(|resource| (resource.kind.name.clone(), amount(resource)))
+            .collect()
     };
     let mut unreserved = Quantities::default();
     unreserved.add_unreserved(bag);
-    prop_assert_eq!(unreserved, sums(|one| one.kind.reservation.is_none()));
+    prop_assert_eq!(unreserved, sums(|resource| resource.kind.reservation.is_none()));
     prop_assert_eq!(bag.quantities(), sums(|_| true));
     for name in SCALARS.map(ResourceName::new) {
         prop_assert_eq!(bag.scalar(&name), sums(|_| true).get(&name));
     }
     prop_assert_eq!(bag.weight(), bag.iter().map(Weigh::weight).sum::<usize>());
-    prop_assert_eq!(bag.has_reservations(), bag.iter().any(|one| one.kind.reservation.is_some()));
-    prop_assert_eq!(bag.is_empty(), all.is_empty());
+    prop_assert_eq!(bag.has_reservations(), bag.iter().any(|resource| resource.kind.reservation.is_some()));
+    prop_assert_eq!(bag.is_empty(), resources.is_empty());
     Ok(())
 }
 
 proptest! {
     #[test]
-    fn bags_are_canonical(all in vec(resource(), 0..8).prop_shuffle(), other in bag()) {
-        let bag: Resources = all.iter().cloned().collect();
+    fn bags_are_canonical(resources in vec(resource(), 0..8).prop_shuffle(), other in bag()) {
+        let bag: Resources = resources.iter().cloned().collect();
         check(&bag)?;
         check(&sum(&bag, &other))?;
         check(&bag.minus(&other))?;
@@ -107,7 +111,7 @@ proptest! {
             rest.take(wanted);
             check(&rest)?;
         }
-        let backwards: Resources = all.into_iter().rev().collect();
+        let backwards: Resources = resources.into_iter().rev().collect();
         prop_assert_eq!(bag, backwards, "order means nothing");
     }
 
@@ -121,7 +125,7 @@ proptest! {
 
     /// Numbers in ranges and items in sets count only once, so for them the law only holds if both sides are disjoint.
     #[test]
-    fn subtraction_undoes_addition_of_other_things(a in bag(), b in bag()) {
+    fn subtraction_undoes_addition_of_disjoint_resources(a in bag(), b in bag()) {
         let rest = a.minus(&b);
         let mut both = sum(&rest, &b);
         prop_assert!(both.contains(&rest) && both.contains(&b));
@@ -137,7 +141,7 @@ proptest! {
     }
 
     #[test]
-    fn too_little_changes_nothing(a in bag(), b in bag()) {
+    fn a_failed_subtraction_changes_nothing(a in bag(), b in bag()) {
         let mut rest = a.clone();
         match rest.subtract(&b) {
             Ok(()) => {
@@ -177,7 +181,7 @@ proptest! {
     }
 
     #[test]
-    fn what_is_usable_is_reserved_for_nobody_else(a in bag(), role in role()) {
+    fn usable_resources_exclude_reservations_of_other_roles(a in bag(), role in role()) {
         let usable = a.usable_by(&role);
         prop_assert!(a.contains(&usable));
         prop_assert!(usable.iter().all(|resource| resource.kind.usable_by(&role)));
@@ -185,7 +189,7 @@ proptest! {
     }
 
     #[test]
-    fn shrinking_keeps_limits_and_what_is_reserved(a in bag(), limits in limits()) {
+    fn shrinking_obeys_limits_and_keeps_reservations(a in bag(), limits in limits()) {
         let shrunk = a.shrunk_to(&limits);
         check(&shrunk)?;
         prop_assert!(a.contains(&shrunk));
@@ -194,8 +198,8 @@ proptest! {
         }
         for name in SCALARS.map(ResourceName::new) {
             let free = |bag: &Resources| -> Scalar {
-                let of = bag.iter().filter(|one| one.kind.name == name && one.kind.reservation.is_none());
-                of.map(|one| if let Value::Scalar(amount) = one.value { amount } else { Scalar::ZERO }).sum()
+                let unreserved = bag.iter().filter(|resource| resource.kind.name == name && resource.kind.reservation.is_none());
+                unreserved.map(|resource| if let Value::Scalar(amount) = resource.value { amount } else { Scalar::ZERO }).sum()
             };
             let most = limits.get(&name).map_or(free(&a), |limit| limit.min(free(&a)));
             prop_assert_eq!(free(&shrunk), most, "as much as the limit leaves, and no less");
@@ -204,7 +208,7 @@ proptest! {
     }
 
     #[test]
-    fn text_says_it_all(bag in plain_bag()) {
+    fn resources_round_trip_through_text(bag in plain_bag()) {
         prop_assert_eq!(bag.to_string().parse::<Resources>().unwrap(), bag);
     }
 
@@ -245,7 +249,7 @@ fn kinds_are_kept_apart() {
 }
 
 #[test]
-fn what_is_missing_is_said() {
+fn a_failed_subtraction_names_the_missing_resource() {
     let mut bag: Resources = "cpus:1.5;ports:[1-5]".parse().unwrap();
     let missing = |bag: &mut Resources, text: &str| bag.subtract(&text.parse().unwrap()).unwrap_err().to_string();
     assert_eq!(missing(&mut bag, "cpus:2"), "needs cpus:2, has cpus:1.5");

@@ -82,12 +82,12 @@ fn all_numbers_are_one_range() {
 }
 
 #[test]
-fn a_range_that_ends_before_it_starts_is_none() {
+fn a_range_that_ends_before_it_starts_is_invalid() {
     assert_eq!(Ranges::new([(1, 2), (5, 4)]), Err(InvalidRange(5, 4)));
 }
 
 #[test]
-fn ports_are_told_from_other_numbers() {
+fn ranges_outside_the_valid_ports_are_found() {
     let beyond = |pairs: &[(u64, u64)]| Ranges::new(pairs.iter().copied()).unwrap().beyond_ports();
     assert_eq!(beyond(&[(1, 65_535)]), None);
     assert_eq!(beyond(&[(0, 1)]), Some((0, 1)));

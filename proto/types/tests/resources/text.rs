@@ -25,7 +25,7 @@ fn resources_read_as_written() {
 }
 
 #[test]
-fn resources_that_do_not_read_say_why() {
+fn invalid_resources_are_explained() {
     for (text, words) in [
         ("cpus", "name:value"),
         (":1", "must not be empty"),
@@ -57,7 +57,7 @@ fn resources_that_do_not_read_say_why() {
 }
 
 #[test]
-fn attributes_are_what_they_look_like() {
+fn attributes_are_parsed_as_scalars_ranges_or_text() {
     let attributes = parse_attributes("rack:r1; cores:8 ;ports:[1-9];set:{a};url:a:b;wrong:[9-1]").unwrap();
     let kind = |value: &AttributeValue| match value {
         AttributeValue::Scalar(_) => "scalar",
@@ -84,7 +84,7 @@ fn agent() -> AgentInfo {
 }
 
 #[test]
-fn constraints_look_at_texts() {
+fn constraints_only_compare_text_values() {
     let text = |text: &str| text.to_owned();
     let attribute = |name: &str| Selector::Attribute(name.to_owned());
     for (selector, predicate, admits) in [

@@ -84,7 +84,7 @@ fn a_preempted_task_gets_its_signal_once_and_never_counts_as_finished() {
 }
 
 #[test]
-fn messages_are_read_as_they_are_written_and_no_part_of_one_panics() {
+fn control_texts_round_trip_and_truncated_ones_do_not_panic() {
     let mut seed = 1_u64;
     for _ in 0..200 {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);

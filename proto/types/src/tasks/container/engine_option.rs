@@ -212,10 +212,10 @@ impl EngineOption {
             "log-opt" => pair().map(|(name, value)| Setting::LogOption(name, value))?,
             "memory-swap" if value == "-1" => Setting::MemoryAndSwap(-1),
             "memory-swap" => Setting::MemoryAndSwap(bytes(value).ok_or("a size such as 512m, or -1")?),
-            "memory-swappiness" => Setting::Swappiness(whole(value, 0, 100).ok_or("a number from 0 to 100")?),
-            "oom-score-adj" => Setting::OomScore(whole(value, -1000, 1000).ok_or("a number from -1000 to 1000")?),
+            "memory-swappiness" => Setting::Swappiness(integer_in(value, 0, 100).ok_or("a number from 0 to 100")?),
+            "oom-score-adj" => Setting::OomScore(integer_in(value, -1000, 1000).ok_or("a number from -1000 to 1000")?),
             "pid" => Setting::PidMode(text()?),
-            "pids-limit" => Setting::MostProcesses(whole(value, -1, i64::MAX).ok_or("a number, or -1")?),
+            "pids-limit" => Setting::MostProcesses(integer_in(value, -1, i64::MAX).ok_or("a number, or -1")?),
             "read-only" => Setting::ReadOnly(flag()?),
             "runtime" => Setting::Runtime(text()?),
             "security-opt" => security(value)?,
@@ -227,14 +227,16 @@ impl EngineOption {
             "userns" => Setting::UserMode(text()?),
             "uts" => Setting::UtsMode(text()?),
             "blkio-weight" => {
-                let weight = whole(value, 10, 1000).and_then(|weight| u16::try_from(weight).ok());
+                let weight = integer_in(value, 10, 1000).and_then(|weight| u16::try_from(weight).ok());
                 Setting::DiskWeight(weight.ok_or("a number from 10 to 1000")?)
             }
             "cgroup-parent" => Setting::CgroupParent(text()?),
             "cgroupns" if ["host", "private"].contains(&value) => Setting::PrivateCgroups(value == "private"),
             "cgroupns" => return Err("host or private"),
-            "cpu-period" => Setting::CpuPeriod(whole(value, 1000, 1_000_000).ok_or("1000 to 1000000 microseconds")?),
-            "cpu-quota" => Setting::CpuQuota(whole(value, -1, i64::MAX).ok_or("a number of microseconds, or -1")?),
+            "cpu-period" => {
+                Setting::CpuPeriod(integer_in(value, 1000, 1_000_000).ok_or("1000 to 1000000 microseconds")?)
+            }
+            "cpu-quota" => Setting::CpuQuota(integer_in(value, -1, i64::MAX).ok_or("a number of microseconds, or -1")?),
             "cpuset-mems" => Setting::MemoryNodes(text()?),
             "device-cgroup-rule" => Setting::DeviceRule(text()?),
             "domainname" => Setting::DomainName(text()?),
@@ -249,8 +251,8 @@ impl EngineOption {
     }
 }
 
-fn whole(value: &str, least: i64, most: i64) -> Option<i64> {
-    value.parse().ok().filter(|number| (least..=most).contains(number))
+fn integer_in(value: &str, min: i64, max: i64) -> Option<i64> {
+    value.parse().ok().filter(|number| (min..=max).contains(number))
 }
 
 /// Parses a size such as `512`, `512b`, `64k`, `64mb` or `2g`, in any letter case.
@@ -262,7 +264,7 @@ fn bytes(value: &str) -> Option<i64> {
         gibi if gibi.ends_with('g') => (gibi.strip_suffix('g')?, 30),
         plain => (plain, 0),
     };
-    whole(number, 1, i64::MAX)?.checked_mul(1 << shift)
+    integer_in(number, 1, i64::MAX)?.checked_mul(1 << shift)
 }
 
 /// Parses a positive number with at most nine decimals into billionths.
@@ -335,8 +337,8 @@ fn temporary_files(value: &str) -> Option<Setting> {
 fn limit(value: &str) -> Option<Setting> {
     let (name, limits) = value.split_once('=').filter(|(name, _)| !name.is_empty())?;
     let (soft, hard) = limits.split_once(':').unwrap_or((limits, limits));
-    let soft = whole(soft, -1, i64::MAX)?;
-    let hard = whole(hard, -1, i64::MAX)?;
+    let soft = integer_in(soft, -1, i64::MAX)?;
+    let hard = integer_in(hard, -1, i64::MAX)?;
     let is_possible = hard == -1 || (soft != -1 && soft <= hard);
     is_possible.then(|| Setting::ResourceLimit(name.to_owned(), soft, hard))
 }
@@ -375,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_value_is_told_its_form_and_an_unknown_option_that_it_is_none() {
+    fn invalid_values_and_unknown_options_are_explained() {
         for name in EngineOption::NAMES {
             let wrong = setting(name, "").unwrap_err();
             assert!(wrong.starts_with(&format!("the option '{name}' must be ")), "{wrong}");
