@@ -266,7 +266,10 @@ impl Agent {
     }
 
     fn reset_master_timeout(&mut self) {
-        let Some(link) = &mut self.link else { return };
+        let Some(link) = &mut self.link else {
+            debug_assert!(false, "every caller has just checked that there is a link");
+            return;
+        };
         self.timers.cancel(link.timer.take());
         link.timer = Some(self.timers.set(self.now.monotonic + link.master_timeout, Timer::MasterTimeout));
     }

@@ -95,7 +95,10 @@ impl Agent {
 
     /// Forgets the ended tasks of an abandoned framework, because no master will acknowledge their updates.
     fn forget_ended_tasks(&mut self, framework: &FrameworkId) {
-        let Some(known) = self.frameworks.by_id.get(framework) else { return };
+        let Some(known) = self.frameworks.by_id.get(framework) else {
+            debug_assert!(false, "every caller has just found the framework");
+            return;
+        };
         let over: Vec<_> = known
             .tasks
             .iter()
@@ -109,7 +112,10 @@ impl Agent {
 impl Agent {
     /// Continues a framework's shutdown that an earlier run of the agent has begun.
     pub(crate) fn resume_shutdown(&mut self, framework: &FrameworkId) {
-        let Some(known) = self.frameworks.by_id.get(framework) else { return };
+        let Some(known) = self.frameworks.by_id.get(framework) else {
+            debug_assert!(false, "the shutdown of one framework removes no other framework");
+            return;
+        };
         let framework_state = known.state;
         if framework_state == FrameworkState::Abandoned {
             self.forget_ended_tasks(framework);

@@ -97,7 +97,10 @@ impl Agent {
     ) {
         self.connections.insert(connection, (framework.clone(), id.clone()));
         let now = self.now.monotonic;
-        let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
+        let Some(executor) = self.frameworks.change_executor(framework, id) else {
+            debug_assert!(false, "on_subscribe has just found the executor");
+            return;
+        };
         executor.pid = pid;
         executor.capabilities = capabilities;
         executor.connected_at = Some(now);
@@ -111,7 +114,10 @@ impl Agent {
 
     fn send_subscribed(&mut self, connection: ConnectionId) {
         // An agent that is gone has no id, but must still stop its executors. They get a placeholder.
-        let Some(agent) = self.id.clone().or_else(|| AgentId::new("none").ok()) else { return };
+        let Some(agent) = self.id.clone().or_else(|| AgentId::new("none").ok()) else {
+            debug_assert!(false, "the placeholder is a valid id");
+            return;
+        };
         let hostname = self.info.hostname.clone();
         let kill_grace = self.config.kill_grace;
         self.send_to_executor(None, connection, ToExecutor::Subscribed { agent, hostname, kill_grace });
@@ -127,7 +133,10 @@ impl Agent {
         reported: Vec<TaskId>,
     ) {
         let reported: BTreeSet<TaskId> = reported.into_iter().collect();
-        let Some(executor) = self.frameworks.executor(framework, id) else { return };
+        let Some(executor) = self.frameworks.executor(framework, id) else {
+            debug_assert!(false, "on_subscribe has found the executor, and updates never remove one");
+            return;
+        };
         let is_shutting_down = matches!(executor.phase, Phase::ShuttingDown(_));
         let key = |task: &TaskId| TaskKey { framework: framework.clone(), task: task.clone() };
         let surplus: Vec<TaskId> = reported.iter().filter(|task| !executor.tasks.contains(*task)).cloned().collect();

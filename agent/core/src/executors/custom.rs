@@ -71,7 +71,10 @@ impl Agent {
     /// Takes the launches that wait for this executor's exit. If the framework or the agent is stopping, they are
     /// refused here, because the framework's state may be removed together with the executor.
     pub(super) fn take_held_launches(&mut self, framework: &FrameworkId, id: &ExecutorId) -> Vec<AgentLaunch> {
-        let Some(executor) = self.frameworks.change_executor(framework, id) else { return Vec::new() };
+        let Some(executor) = self.frameworks.change_executor(framework, id) else {
+            debug_assert!(false, "end_with_tasks removes the executor only after this call");
+            return Vec::new();
+        };
         let mut held = std::mem::take(&mut executor.held);
         if !self.takes_launches(framework) {
             for order in held.drain(..) {
@@ -85,7 +88,10 @@ impl Agent {
     /// That covers queued tasks. It covers sent tasks only if the executor has served a task and then exited with 0, as
     /// an idle executor does. Any other executor may have started the task without reporting it, and would fail again.
     pub(super) fn drop_unstarted(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
-        let Some(executor) = self.frameworks.executor(framework, id) else { return };
+        let Some(executor) = self.frameworks.executor(framework, id) else {
+            debug_assert!(false, "on_executor_dead has just found the executor");
+            return;
+        };
         let has_stopped = executor.has_succeeded && executor.has_ended_task;
         if !self.takes_launches(framework) {
             return;

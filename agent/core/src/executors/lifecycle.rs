@@ -56,7 +56,10 @@ impl Agent {
     /// Starts an executor again. The new process adopts the tasks that were, or may have been, sent to the old one.
     fn restart(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         let token = self.next_token();
-        let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
+        let Some(executor) = self.frameworks.change_executor(framework, id) else {
+            debug_assert!(false, "every caller has just found the executor");
+            return;
+        };
         executor.token.clone_from(&token);
         let start = ExecutorStart {
             framework: framework.clone(),
@@ -99,14 +102,20 @@ impl Agent {
         limit: Option<Duration>,
     ) {
         let now = self.now.monotonic;
-        let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
+        let Some(executor) = self.frameworks.change_executor(framework, id) else {
+            debug_assert!(false, "every caller has just found or added the executor");
+            return;
+        };
         executor.phase = phase;
         let timer = limit.map(|limit| self.timers.set(now + limit, Timer::Executor(framework.clone(), id.clone())));
         self.timers.cancel(std::mem::replace(&mut executor.timer, timer));
     }
 
     pub(crate) fn on_executor_timer(&mut self, framework: &FrameworkId, id: &ExecutorId) {
-        let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
+        let Some(executor) = self.frameworks.change_executor(framework, id) else {
+            debug_assert!(false, "an executor's timer is cancelled when the executor is removed");
+            return;
+        };
         executor.timer = None;
         if let Some(message) = executor.exited.take() {
             self.on_executor_dead(framework, id, &message);
@@ -139,7 +148,10 @@ impl Agent {
 
     /// Tells the shell to kill an executor's process. The agent decides about its tasks when the process has exited.
     pub(crate) fn kill_executor(&mut self, framework: &FrameworkId, id: &ExecutorId, fault: Option<(Reason, String)>) {
-        let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
+        let Some(executor) = self.frameworks.change_executor(framework, id) else {
+            debug_assert!(false, "every caller has just found the executor");
+            return;
+        };
         executor.fault = fault.or_else(|| executor.fault.take());
         let token = executor.token.clone();
         if let Some(connection) = executor.any_connection() {
@@ -223,14 +235,20 @@ impl Agent {
 
     /// Handles the death of an executor, after all its messages have arrived.
     pub(crate) fn on_executor_dead(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
-        let Some(executor) = self.frameworks.executor(framework, id) else { return };
+        let Some(executor) = self.frameworks.executor(framework, id) else {
+            debug_assert!(false, "every caller has just found the executor");
+            return;
+        };
         let was_stable = executor.connected_at.is_some_and(|since| self.now.monotonic.since(since) >= STABLE_UPTIME);
         let expected = matches!(executor.phase, Phase::ShuttingDown(_));
         if let Some(connection) = executor.any_connection() {
             self.connections.remove(&connection);
             self.close_executor(connection, crate::ExecutorCloseReason::Replaced);
         }
-        let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
+        let Some(executor) = self.frameworks.change_executor(framework, id) else {
+            debug_assert!(false, "the executor was found above");
+            return;
+        };
         let was_connected = executor.connected_at.take().is_some();
         executor.exited = None;
         executor.restarts = if was_stable || expected { 1 } else { executor.restarts + 1 };
@@ -251,7 +269,10 @@ impl Agent {
     /// Restarts a dead built-in executor if it has tasks, and removes it otherwise. After too many failed starts in a
     /// row, its queued tasks fail. Its other tasks may still be running, so the agent keeps restarting it for them.
     fn restart_or_remove(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
-        let Some(executor) = self.frameworks.executor(framework, id) else { return };
+        let Some(executor) = self.frameworks.executor(framework, id) else {
+            debug_assert!(false, "on_executor_dead has just found the executor");
+            return;
+        };
         let restarts = executor.restarts;
         let restart_delay = executor.restart_delay(self.config.restart_backoff);
         if self.conditions.is_disk_full() && restarts > 1 {
@@ -321,7 +342,10 @@ impl Agent {
     }
 
     fn remove_executor(&mut self, framework: &FrameworkId, id: &ExecutorId) {
-        let Some(executor) = self.frameworks.remove_executor(framework, id) else { return };
+        let Some(executor) = self.frameworks.remove_executor(framework, id) else {
+            debug_assert!(false, "every caller has found the executor, and only this function removes it");
+            return;
+        };
         self.timers.cancel(executor.timer);
         self.append(Fact::ExecutorEnded { framework: framework.clone(), executor: id.clone() });
         self.frameworks.remove_if_empty(framework);
@@ -348,7 +372,10 @@ impl Agent {
 
     /// Cancels the idle timeout of a connected executor that gets a new task.
     pub(crate) fn stop_idling(&mut self, framework: &FrameworkId, id: &ExecutorId) {
-        let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
+        let Some(executor) = self.frameworks.change_executor(framework, id) else {
+            debug_assert!(false, "record_launch has just found the executor");
+            return;
+        };
         self.timers.cancel(executor.timer.take());
     }
 

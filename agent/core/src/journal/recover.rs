@@ -180,12 +180,18 @@ impl Agent {
                 continue;
             }
             self.set_phase(&framework, &id, Phase::Disconnected, Some(self.config.reconnect_timeout));
-            let Some(executor) = self.frameworks.executor(&framework, &id) else { continue };
+            let Some(executor) = self.frameworks.executor(&framework, &id) else {
+                debug_assert!(false, "only a reboot removes executors in this loop");
+                continue;
+            };
             let token = executor.token.clone();
             self.effect_queue.push(None, Body::WatchExecutor { framework, executor: id, token });
         }
         for key in self.frameworks.select(|task| !task.is_over()) {
-            let Some(task) = self.frameworks.task(&key) else { continue };
+            let Some(task) = self.frameworks.task(&key) else {
+                debug_assert!(false, "failing one task removes no other task");
+                continue;
+            };
             if self.frameworks.executor(&key.framework, &task.executor).is_none() {
                 let why = "the executor ended";
                 self.make_update(&key, TaskState::Failed, Reason::ExecutorTerminated, why);

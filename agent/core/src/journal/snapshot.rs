@@ -73,7 +73,10 @@ fn launch_facts(id: &FrameworkId, tasks: Vec<&Task>, facts: &mut Vec<Fact>) {
     let mut launches: BTreeMap<LaunchKey, Vec<Arc<TaskInfo>>> = BTreeMap::new();
     let mut gpus: BTreeMap<TaskId, Vec<GpuDevice>> = BTreeMap::new();
     for task in tasks {
-        let Some(info) = &task.info else { continue };
+        let Some(info) = &task.info else {
+            debug_assert!(false, "the caller passes only tasks that have a description");
+            continue;
+        };
         if !task.gpus.is_empty() {
             gpus.insert(info.id.clone(), task.gpus.clone());
         }

@@ -21,7 +21,10 @@ impl Forgotten {
         }
         self.order.push_back(key);
         while self.order.len() > max {
-            let Some(oldest) = self.order.pop_front() else { break };
+            let Some(oldest) = self.order.pop_front() else {
+                debug_assert!(false, "the queue is longer than max, so it is not empty");
+                break;
+            };
             self.keys.remove(&oldest);
         }
     }

@@ -137,7 +137,10 @@ impl Agent {
 
     /// Drops the successors of a chain that have waited for too long.
     pub(crate) fn on_chain_expired(&mut self, first: &TaskKey) {
-        let Some(chain) = self.chains.by_first_task.get(first) else { return };
+        let Some(chain) = self.chains.by_first_task.get(first) else {
+            debug_assert!(false, "a chain's timer is cancelled when the chain is removed");
+            return;
+        };
         let message =
             format!("this task waited {WAIT_MAX:?} for task {} to end, but that task was still running", chain.current);
         self.drop_successors(first, &message);

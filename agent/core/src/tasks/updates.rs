@@ -163,7 +163,10 @@ impl Agent {
     /// Applies an update to the tables. A replay of the journal uses this too.
     pub(crate) fn apply_update(&mut self, key: &TaskKey, number: u64, status: TaskStatus, written: Option<LogIndex>) {
         let terminal = status.state.is_terminal();
-        let Some(task) = self.frameworks.change_task(key) else { return };
+        let Some(task) = self.frameworks.change_task(key) else {
+            debug_assert!(false, "every caller has just found the task");
+            return;
+        };
         let freed = task.info.as_ref().filter(|_| terminal && !task.latest.state.is_terminal()).cloned();
         let executor = task.executor.clone();
         task.number = task.number.max(number);
@@ -265,7 +268,10 @@ impl Agent {
     pub(crate) fn schedule_retry(&mut self, key: &TaskKey, reset: bool) {
         let first = self.config.retry_min;
         let now = self.now.monotonic;
-        let Some(task) = self.frameworks.change_task(key) else { return };
+        let Some(task) = self.frameworks.change_task(key) else {
+            debug_assert!(false, "every caller has just found the task");
+            return;
+        };
         if task.retry.is_some() && !reset {
             return;
         }
@@ -290,7 +296,10 @@ impl Agent {
     }
 
     fn resend_updates(&mut self, key: &TaskKey) {
-        let Some(task) = self.frameworks.task(key) else { return };
+        let Some(task) = self.frameworks.task(key) else {
+            debug_assert!(false, "on_retry has just found the task");
+            return;
+        };
         let unacknowledged = task.unacknowledged.iter().map(|status| (key.framework.clone(), status.clone())).collect();
         let written = task.written;
         self.send_updates(written, unacknowledged);

@@ -62,7 +62,10 @@ impl Executor {
 
     /// Starts counting towards the time limit of a task that has already run for `ran`.
     pub(crate) fn start_clock(&mut self, id: &TaskId, ran: Duration) {
-        let Some(task) = self.tasks.get_mut(id) else { return };
+        let Some(task) = self.tasks.get_mut(id) else {
+            debug_assert!(false, "on_running has just found the task");
+            return;
+        };
         task.control.ran = (self.now.monotonic, ran);
         // An earlier start of this executor may have left the task suspended.
         task.control.is_suspended = task.launch.adopt && task.control.wanted.is_some();

@@ -66,7 +66,10 @@ impl Executor {
 
     /// Starts a task, or first fills its sandbox.
     pub(crate) fn begin(&mut self, id: &TaskId) {
-        let Some(task) = self.tasks.get_mut(id) else { return };
+        let Some(task) = self.tasks.get_mut(id) else {
+            debug_assert!(false, "every caller has just found or added the task");
+            return;
+        };
         let launch = Arc::clone(&task.launch);
         let Command { uris, directories, .. } = &launch.task.command;
         let is_contained = launch.task.container.is_some();

@@ -16,7 +16,10 @@ use proto_types::{
 impl Executor {
     pub(crate) fn report(&mut self, id: &TaskId, mut status: TaskStatus) {
         status.message = shortened(status.message, MESSAGE_BYTES_MAX);
-        let Some(task) = self.tasks.get_mut(id) else { return };
+        let Some(task) = self.tasks.get_mut(id) else {
+            debug_assert!(false, "every caller has just found the task");
+            return;
+        };
         task.number += 1;
         let numbered = NumberedStatus { number: task.number, status };
         task.updates.push_back(numbered.clone());

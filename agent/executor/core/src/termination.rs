@@ -54,7 +54,10 @@ impl Executor {
     /// Advances a kill to the stage that is due, and sends the signal of that stage.
     fn continue_kill(&mut self, id: &TaskId) {
         let Some(task) = self.tasks.get_mut(id).filter(|task| !matches!(task.phase, Phase::Prolog)) else { return };
-        let Some(kill) = &mut task.kill else { return };
+        let Some(kill) = &mut task.kill else {
+            debug_assert!(false, "every caller has just found or set the task's kill");
+            return;
+        };
         let before = kill.stage;
         kill.stage = before.at(self.now.monotonic);
         // A task that is still starting gets its SIGTERM once it runs.
@@ -68,7 +71,10 @@ impl Executor {
 
     /// Sends a KILLING update. While the task is draining, the message says for how long.
     pub(crate) fn report_killing(&mut self, id: &TaskId) {
-        let Some(task) = self.tasks.get(id) else { return };
+        let Some(task) = self.tasks.get(id) else {
+            debug_assert!(false, "every caller has just found the task");
+            return;
+        };
         let mut status = status(task, TaskState::Killing, self.now.wall);
         if let Some(Kill { stage: Stage::Draining { until, .. }, .. }) = &task.kill
             && *until > self.now.monotonic
@@ -132,8 +138,14 @@ impl Executor {
     }
 
     pub(crate) fn end_killed(&mut self, id: &TaskId, exit: Option<Exit>) {
-        let Some(task) = self.tasks.get(id) else { return };
-        let Some(kill) = &task.kill else { return };
+        let Some(task) = self.tasks.get(id) else {
+            debug_assert!(false, "every caller has just found the task");
+            return;
+        };
+        let Some(kill) = &task.kill else {
+            debug_assert!(false, "every caller has just found or set the task's kill");
+            return;
+        };
         let mut status = status(task, TaskState::Killed, self.now.wall);
         match (&kill.why, &exit) {
             (KillReason::Requested, None) => {
@@ -177,7 +189,10 @@ impl Executor {
     }
 
     pub(crate) fn fail(&mut self, id: &TaskId, reason: Reason, message: String) {
-        let Some(task) = self.tasks.get(id) else { return };
+        let Some(task) = self.tasks.get(id) else {
+            debug_assert!(false, "every caller has just found the task");
+            return;
+        };
         let status = status(task, TaskState::Failed, self.now.wall).because(reason, message);
         self.end(id, status);
     }
@@ -189,7 +204,10 @@ impl Executor {
     }
 
     pub(crate) fn report_end(&mut self, id: &TaskId, mut status: TaskStatus) {
-        let Some(task) = self.tasks.get_mut(id) else { return };
+        let Some(task) = self.tasks.get_mut(id) else {
+            debug_assert!(false, "every caller has just found or added the task");
+            return;
+        };
         task.phase = Phase::Ended;
         if let Some(usage) = task.usage {
             status.set_usage(usage);
