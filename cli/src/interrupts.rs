@@ -1,6 +1,6 @@
 //! Being asked to end.
 
-use proffer_server::shutdown::Requests;
+use proffer_process::shutdown::Requests;
 
 /// Requests to end: Ctrl-C and the polite signals.
 #[derive(Debug)]

@@ -32,7 +32,7 @@ use arguments::{Cli, Command, Lazy};
 use clap::FromArgMatches;
 use inspect::lists::{frameworks, offers, tasks};
 use proffer_client::exit::Usage;
-use proffer_server::readiness;
+use proffer_process::readiness;
 use settings_check::SettingsCheck;
 use std::{ffi::OsString, process::ExitCode};
 
@@ -62,7 +62,7 @@ fn main() -> ExitCode {
     }
     proffer_client::passwords::hide_in_arguments();
     let command = arguments::command_for(&arguments);
-    let arguments = match proffer_server::configuration::layer(&command, arguments) {
+    let arguments = match proffer_process::configuration::layer(&command, arguments) {
         Ok(arguments) => arguments,
         Err(error) => return proffer_client::exit::usage(&error),
     };

@@ -236,7 +236,7 @@ pub(crate) fn command() -> clap::Command {
     let mut command = help::add_to(with_ls(Cli::command()));
     for (role, prefix) in ROLES {
         command = command.mut_subcommand(role, settings_check::add_flag);
-        command = proffer_server::configuration::with_variables(command, role, prefix);
+        command = proffer_process::configuration::with_variables(command, role, prefix);
     }
     command
 }

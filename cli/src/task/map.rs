@@ -14,7 +14,7 @@ use clap::Args;
 use framework_map::{Input, Job, Observer, Outcome, Progress};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use proffer_framework::Explanation;
-use proffer_server::shutdown::CancellationToken;
+use proffer_process::shutdown::CancellationToken;
 use std::{
     io::{self, IsTerminal},
     num::NonZeroUsize,

@@ -4,7 +4,6 @@
 
 pub mod advertise;
 pub mod body;
-pub mod configuration;
 pub mod gate;
 mod handshake;
 pub mod host_cache;
@@ -14,11 +13,10 @@ pub mod metrics;
 mod open_calls;
 pub mod openapi;
 pub mod origin_check;
-pub mod readiness;
 pub mod refusal;
 pub mod sealing;
 pub mod serve;
-pub mod shutdown;
-pub mod telemetry;
 mod unix_authority;
 pub mod web;
+
+pub use proffer_process::{configuration, readiness, shutdown, telemetry};

@@ -9,7 +9,7 @@ use proffer_client::{
     secrets,
 };
 use proffer_framework::operator::v1::{Announcement, status_service_client::StatusServiceClient};
-use proffer_server::readiness;
+use proffer_process::readiness;
 use proto_types::{retry::Backoff, server::LOGIN_NODE_ROLE};
 use std::{fs, io, os::unix::fs::PermissionsExt, path::Path, time::Duration};
 use tokio::time::{sleep, timeout};

@@ -21,7 +21,7 @@ use proffer_client::{
     secrets,
 };
 use proffer_framework::MasterAddress;
-use proffer_server::{readiness, telemetry::LogOptions};
+use proffer_process::{readiness, telemetry::LogOptions};
 use std::{
     fs,
     io::{self, Read},
@@ -84,8 +84,8 @@ struct Signer {
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
-    proffer_server::telemetry::begin(&options.log).map_err(|error| usage(proffer_client::exit::chain(&error)))?;
-    let stop = proffer_server::shutdown::on_signal()?;
+    proffer_process::telemetry::begin(&options.log).map_err(|error| usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_process::shutdown::on_signal()?;
     let signer = Arc::new(Signer::new(&options)?);
     let socket = options.socket.display();
     let listener = listen(&options.socket).with_context(|| format!("--socket: cannot listen at {socket}"))?;

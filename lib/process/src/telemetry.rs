@@ -92,7 +92,7 @@ mod tests {
     #[test]
     fn json_is_one_object_a_line() {
         let written = Written::default();
-        let options = LogOptions { log: "warn,proffer_server=debug".to_owned(), log_format: LogFormat::Json };
+        let options = LogOptions { log: "warn,proffer_process=debug".to_owned(), log_format: LogFormat::Json };
         let writer = written.clone();
         begin_to(&options, move || writer.clone()).unwrap();
         tracing::debug!(answer = 42, "as asked");
