@@ -24,7 +24,6 @@ mod process;
 pub mod sandbox;
 pub mod scripts;
 mod start_failure;
-mod unpack;
 pub mod volume_archive;
 
 pub use driver::run;

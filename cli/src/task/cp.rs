@@ -8,9 +8,10 @@ use super::{
     logs::reader::Screen,
 };
 use crate::{interrupts::Interrupts, master_option::MasterOption, usage};
-use agent_executor::exec::{CHUNK_BYTES, archive};
+use agent_executor::exec::CHUNK_BYTES;
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use proffer_archive::copy;
 use proffer_proto::v1::exec_start::Action;
 use std::{
     fs::{self, File, Permissions},
@@ -118,9 +119,9 @@ async fn upload(mut session: Session, source: PathBuf, spooled: Option<File>) ->
     let packing = spawn_blocking(move || {
         let mut writer = BufWriter::with_capacity(CHUNK_BYTES, sender);
         let packed = match spooled {
-            Some(file) if source == Path::new(STANDARD) => archive::pack_file(file, Path::new("stdin"), &mut writer),
-            Some(file) => archive::pack_file(file, Path::new(archive::top(&source)), &mut writer),
-            None => archive::pack(&source, &mut writer, &mut warn),
+            Some(file) if source == Path::new(STANDARD) => copy::pack_file(file, Path::new("stdin"), &mut writer),
+            Some(file) => copy::pack_file(file, Path::new(copy::top(&source)), &mut writer),
+            None => copy::pack(&source, &mut writer, &mut warn),
         };
         let (sender, _) = writer.into_parts();
         // If the task's side has given up first, it has the reason.
@@ -141,12 +142,12 @@ async fn download(mut session: Session, source: &Path, destination: PathBuf) -> 
     let mut interrupts = Interrupts::listen()?;
     let (reader, writer) = io::pipe()?;
     let writer = pipe::Sender::from_owned_fd(writer.into())?;
-    let top = archive::top(source).to_owned();
+    let top = copy::top(source).to_owned();
     let unpacking = spawn_blocking(move || {
         let mut reader = BufReader::with_capacity(CHUNK_BYTES, reader);
         match destination.as_os_str() == STANDARD {
-            true => archive::unpack_file(&mut reader, &mut Screen::new())?,
-            false => archive::unpack(&mut reader, &destination, Some(&top), &mut warn)?,
+            true => copy::unpack_file(&mut reader, &mut Screen::new())?,
+            false => copy::unpack(&mut reader, &destination, Some(&top), &mut warn)?,
         }
         io::copy(&mut reader, &mut io::sink())
     });

@@ -6,10 +6,11 @@ use crate::{
     task::exec::session::{Sender, Session},
     usage,
 };
-use agent_executor::{exec::CHUNK_BYTES, volume_archive};
+use agent_executor::exec::CHUNK_BYTES;
 use anyhow::{Context, Result};
 use clap::Args;
 use indicatif::ProgressBar;
+use proffer_archive::volume::{self, decompress};
 use proffer_proto::v1::VolumeImportOptions;
 use std::{
     fs::File,
@@ -70,7 +71,7 @@ fn open(path: &Path) -> Result<File> {
 fn check(mut file: &File, size: u64) -> io::Result<u64> {
     let start = file.stream_position()?;
     let from = transfer::progress_bar("checking", Some(size)).wrap_read(file.try_clone()?);
-    let content_bytes = volume_archive::content_bytes(volume_archive::decompress(from)?)?;
+    let content_bytes = volume::content_bytes(decompress(from)?)?;
     file.seek(SeekFrom::Start(start))?;
     Ok(content_bytes)
 }
@@ -93,7 +94,7 @@ async fn upload(mut session: Session, file: File, bar: &ProgressBar) -> Result<(
 
 /// Ends the input only if all of it could be read, because that lets the agent replace the files.
 fn send(from: impl Read + 'static, mut to: Sender) -> io::Result<()> {
-    let mut archive = volume_archive::decompress(from)?;
+    let mut archive = decompress(from)?;
     let mut buffer = vec![0; CHUNK_BYTES];
     while let count @ 1.. = archive.read(&mut buffer)? {
         if to.write_all(&buffer[..count]).is_err() {

@@ -4,6 +4,7 @@ pub mod descendants;
 pub mod descriptors;
 pub mod listeners;
 pub mod memory;
+pub mod owner;
 pub mod program;
 pub mod relay;
 pub mod rlimits;

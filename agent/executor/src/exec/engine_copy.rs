@@ -2,7 +2,7 @@
 //! clusters without users.
 
 use super::{
-    CHUNK_BYTES, Error, ExecSession, archive,
+    CHUNK_BYTES, Error, ExecSession,
     container::{Container, ask},
 };
 use bollard::query_parameters::{ContainerArchiveInfoOptions, DownloadFromContainerOptions, UploadToContainerOptions};
@@ -86,9 +86,9 @@ async fn upload(container: Container, destination: &Path, scratch: &Path) -> Res
 fn collect(from: io::PipeReader, home: &Path, name: &Path) -> io::Result<File> {
     let files = home.join("files");
     fs::DirBuilder::new().recursive(true).mode(0o700).create(&files)?;
-    archive::unpack(BufReader::with_capacity(CHUNK_BYTES, from), &files.join(name), None, &mut drop)?;
+    proffer_archive::copy::unpack(BufReader::with_capacity(CHUNK_BYTES, from), &files.join(name), None, &mut drop)?;
     let mut file = File::options().read(true).write(true).create_new(true).open(home.join("archive"))?;
-    archive::pack(&files.join("."), &mut BufWriter::with_capacity(CHUNK_BYTES, &file), &mut drop)?;
+    proffer_archive::copy::pack(&files.join("."), &mut BufWriter::with_capacity(CHUNK_BYTES, &file), &mut drop)?;
     file.rewind()?;
     Ok(file)
 }

@@ -8,7 +8,6 @@
 //! Supervisor and cleaner are this program, outside the task. They end all that an exec session has started when their socket to
 //! the agent closes, so also when the agent is killed. Executors take no part, so their version does not matter.
 
-pub mod archive;
 mod client;
 mod container;
 mod engine_copy;

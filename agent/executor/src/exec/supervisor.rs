@@ -2,7 +2,7 @@
 //! a container.
 
 use super::{
-    CHUNK_BYTES, NOT_FOUND, NOT_RUNNABLE, NOT_RUNNING, archive,
+    CHUNK_BYTES, NOT_FOUND, NOT_RUNNABLE, NOT_RUNNING,
     enter::{Environment, enter},
     request::{CONTROL, MARK, Request},
     terminal_type,
@@ -162,12 +162,19 @@ fn run_action(request: &Request, environment: Environment) -> u8 {
     let mut warn = |line: String| drop(writeln!(io::stderr(), "{line}"));
     let copied = match action(request) {
         Some(Action::Command(command)) => return execute(command, environment),
-        Some(Action::CopyIn(path)) => {
-            archive::unpack(BufReader::with_capacity(CHUNK_BYTES, io::stdin()), Path::new(path), None, &mut warn)
-        }
+        Some(Action::CopyIn(path)) => proffer_archive::copy::unpack(
+            BufReader::with_capacity(CHUNK_BYTES, io::stdin()),
+            Path::new(path),
+            None,
+            &mut warn,
+        ),
         // The standard library's own output would be flushed at every line feed.
         Some(Action::CopyOut(path)) => io::stdout().as_fd().try_clone_to_owned().and_then(|output| {
-            archive::pack(Path::new(path), &mut BufWriter::with_capacity(CHUNK_BYTES, File::from(output)), &mut warn)
+            proffer_archive::copy::pack(
+                Path::new(path),
+                &mut BufWriter::with_capacity(CHUNK_BYTES, File::from(output)),
+                &mut warn,
+            )
         }),
         None => Ok(()),
     };

@@ -1,16 +1,14 @@
 //! Unpacking archives: what a file's name leaves open, its first bytes say.
 
-use super::{
-    kind::{Kind, Packing},
-    sandbox::Sandbox,
-};
-use crate::unpack::{Attributes, Member, PERMISSIONS, for_each_entry};
-use bzip2::bufread::MultiBzDecoder;
+use super::{kind::Kind, sandbox::Sandbox};
 use flate2::bufread::MultiGzDecoder;
-use lzma_rust2::XzReader;
+use proffer_archive::{
+    compression::{Packing, find_tar},
+    unpack::{Attributes, Member, PERMISSIONS, for_each_entry},
+};
 use std::{
     fs::File,
-    io::{self, BufRead, BufReader, Cursor, Read},
+    io::{self, BufReader, Read},
     path::{Path, PathBuf},
 };
 
@@ -19,12 +17,6 @@ const FILE_MODE: u32 = 0o644;
 
 /// Bytes of a link at most, as for the kernel.
 const LINK_BYTES_MAX: u64 = 4096;
-
-/// Memory for unpacking an xz file at most, in KiB. `xz -9` needs 65 MiB.
-const XZ_MEMORY_MAX: u32 = 1024 * 1024;
-
-/// Bytes of a tar header.
-const HEADER: usize = 512;
 
 /// Unpacks an archive into the sandbox, where it has this name already. Other files are left alone.
 ///
@@ -60,31 +52,6 @@ pub(super) fn unpack(archive: &Path, name: &Path, address: &[String], sandbox: &
 
 fn open(archive: &Path) -> io::Result<BufReader<File>> {
     File::open(archive).map(|file| BufReader::with_capacity(1 << 16, file))
-}
-
-/// The tar archive in a file; none if there is another thing in it.
-pub(crate) fn find_tar(file: impl BufRead + 'static, packing: Packing) -> io::Result<Option<impl Read>> {
-    let mut inside: Box<dyn Read> = match packing {
-        Packing::None | Packing::Zip => Box::new(file),
-        Packing::Gzip => Box::new(MultiGzDecoder::new(file)),
-        Packing::Bzip2 => Box::new(MultiBzDecoder::new(file)),
-        Packing::Xz => Box::new(XzReader::new_mem_limit(file, true, XZ_MEMORY_MAX)),
-    };
-    let mut first = Vec::with_capacity(HEADER);
-    (&mut inside).take(HEADER as u64).read_to_end(&mut first)?;
-    Ok(is_tar(&first).then(|| Cursor::new(first).chain(inside)))
-}
-
-/// Whether these bytes are a tar header, whose sum says so, or the end of an empty archive.
-fn is_tar(first: &[u8]) -> bool {
-    let Ok(header) = <&[u8; HEADER]>::try_from(first) else { return false };
-    if header.iter().all(|byte| *byte == 0) {
-        return true;
-    }
-    // The sum counts its own eight bytes as spaces.
-    let sum: u32 =
-        header.iter().enumerate().map(|(at, byte)| if (148..156).contains(&at) { 32 } else { u32::from(*byte) }).sum();
-    tar::Header::from_byte_slice(header).cksum().is_ok_and(|stored| stored == sum)
 }
 
 /// Says what is there instead of an archive, such as the error page of a server.

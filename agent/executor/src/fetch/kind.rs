@@ -1,6 +1,4 @@
-//! The kind of a fetched file, by its names and its first bytes.
-
-use std::io::{self, Read};
+//! The kind of a fetched file, by its names.
 
 const ARCHIVES: [&str; 9] = [".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tbz2", ".tbz", ".tar.xz", ".txz", ".zip"];
 
@@ -52,31 +50,6 @@ impl Kind {
             Some((before, ending)) if !before.is_empty() && says(ending) => Self::Other,
             _ => Self::Unknown,
         }
-    }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Packing {
-    None,
-    Gzip,
-    Bzip2,
-    Xz,
-    Zip,
-}
-
-impl Packing {
-    /// The kind by the file's first bytes.
-    pub(crate) fn of(file: &mut impl Read) -> io::Result<Self> {
-        let mut first = Vec::new();
-        file.take(6).read_to_end(&mut first)?;
-        Ok(match first.as_slice() {
-            [0x1f, 0x8b, ..] => Self::Gzip,
-            [b'B', b'Z', b'h', b'1'..=b'9', ..] => Self::Bzip2,
-            [0xfd, b'7', b'z', b'X', b'Z', 0] => Self::Xz,
-            // The second is an archive without any file.
-            [b'P', b'K', 3, 4, ..] | [b'P', b'K', 5, 6, ..] => Self::Zip,
-            _ => Self::None,
-        })
     }
 }
 

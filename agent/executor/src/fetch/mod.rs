@@ -8,9 +8,7 @@ mod sandbox;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use archive::find_tar;
 pub(crate) use download::{io_message, root_cause};
-pub(crate) use kind::Packing;
 
 use crate::host::users::Owner;
 use download::Source;

@@ -2,10 +2,8 @@
 //!
 //! Archives may hold links to anywhere: `bin/python` of a packed virtualenv leads to the machine's Python.
 
-use crate::{
-    host::users::Owner,
-    unpack::{Attributes, Existing, Member, Tree, names},
-};
+use crate::host::users::Owner;
+use proffer_archive::unpack::{Attributes, Existing, Member, Tree, names};
 use std::{
     ffi::OsString,
     fs::{self, OpenOptions},

@@ -1,5 +1,7 @@
 //! Looks up Unix users and their groups, and switches to them.
 
+pub use proffer_os::owner::Owner;
+
 use super::unix_ids;
 use access::NOBODY;
 use nix::{
@@ -51,12 +53,6 @@ impl Error {
 fn describe(errno: &Errno) -> &'static str {
     // This is how the modules for LDAP and SSSD say that their daemon does not run.
     if *errno == Errno::ENOENT { "a service in /etc/nsswitch.conf is not available" } else { errno.desc() }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Owner {
-    pub uid: u32,
-    pub gid: u32,
 }
 
 /// A user with all groups.

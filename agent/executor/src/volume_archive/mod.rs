@@ -3,13 +3,11 @@
 //! Unlike the archives of `proffer cp`, they keep owners, hard links and all times, and may come from any tar program.
 
 mod pack;
-mod read;
 #[cfg(test)]
 mod tests;
 mod unpack;
 
 pub use pack::{archive_bytes, pack};
-pub use read::{content_bytes, decompress};
 pub use unpack::unpack;
 
 use std::{
@@ -17,9 +15,6 @@ use std::{
     os::fd::AsRawFd,
     path::{Path, PathBuf},
 };
-
-/// Headers and contents take whole blocks.
-const BLOCK_BYTES: u64 = 512;
 
 /// A path to a name in an open directory. It stays short, and no link of the volume is on the way.
 fn inside(directory: &impl AsRawFd, name: impl AsRef<OsStr>) -> PathBuf {

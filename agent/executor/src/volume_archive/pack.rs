@@ -1,10 +1,11 @@
 //! Packs a volume into an archive in GNU tar's format.
 
-use super::{BLOCK_BYTES, inside, left_out};
-use crate::{
-    exec::archive::ExactSizeReader,
-    host::safe_path,
+use super::{inside, left_out};
+use crate::host::safe_path;
+use proffer_archive::{
+    copy::ExactSizeReader,
     unpack::{cannot, check_depth},
+    volume::BLOCK_BYTES,
 };
 use std::{
     collections::HashMap,

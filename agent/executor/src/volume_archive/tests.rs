@@ -1,6 +1,7 @@
 //! GNU tar is the reference.
 
 use super::*;
+use proffer_archive::volume::{content_bytes, decompress};
 use std::{fs, io, process::Command};
 use tar::{Builder, EntryType, Header};
 

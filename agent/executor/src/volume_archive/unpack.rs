@@ -1,9 +1,10 @@
 //! Unpacks a whole volume, with the owners from its archive.
 
-use super::{left_out, read::for_each_member};
-use crate::{
-    host::users::Owner,
+use super::left_out;
+use crate::host::users::Owner;
+use proffer_archive::{
     unpack::{Attributes, Entry, Existing, Member, Tree},
+    volume::for_each_member,
 };
 use std::{
     fs::File,

@@ -6,9 +6,9 @@ mod attributes;
 mod read;
 mod tree;
 
-pub(crate) use attributes::Attributes;
-pub(crate) use read::{Entry, for_each_entry, names};
-pub(crate) use tree::{Existing, Tree};
+pub use attributes::Attributes;
+pub use read::{Entry, for_each_entry, names};
+pub use tree::{Existing, Tree};
 
 use std::{
     io::{self, Read},
@@ -19,9 +19,9 @@ use std::{
 const DEPTH_MAX: usize = 256;
 
 /// The bits of a mode without setuid and setgid, which would give an archive's author the rights of another user.
-pub(crate) const PERMISSIONS: u32 = 0o1777;
+pub const PERMISSIONS: u32 = 0o1777;
 
-pub(crate) enum Member<'a> {
+pub enum Member<'a> {
     Directory,
     File(&'a mut dyn Read),
     /// It may lead anywhere, and to nothing.
@@ -32,11 +32,11 @@ pub(crate) enum Member<'a> {
 }
 
 /// The error with what was tried, such as `cannot read PATH: why`.
-pub(crate) fn cannot(verb: &str, path: &Path, error: impl Into<io::Error>) -> io::Error {
+pub fn cannot(verb: &str, path: &Path, error: impl Into<io::Error>) -> io::Error {
     io::Error::other(format!("cannot {verb} {}: {}", path.display(), error.into()))
 }
 
-pub(crate) fn check_depth(depth: usize) -> io::Result<()> {
+pub fn check_depth(depth: usize) -> io::Result<()> {
     if depth > DEPTH_MAX {
         return Err(io::Error::other(format!("directories are nested more than {DEPTH_MAX} deep")));
     }

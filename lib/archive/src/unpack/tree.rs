@@ -4,13 +4,13 @@
 //! links are not followed. So nothing is written outside, even if others change the directory meanwhile.
 
 use super::{Attributes, Member, check_depth, names};
-use crate::host::users::Owner;
 use nix::{
     errno::Errno,
     fcntl::{AT_FDCWD, AtFlags, OFlag, open, openat, renameat},
     sys::stat::{Mode, SFlag, fstatat, mkdirat},
     unistd::{UnlinkatFlags, linkat, mkfifoat, symlinkat, unlinkat},
 };
+use proffer_os::owner::Owner;
 use std::{
     collections::HashMap,
     ffi::{OsStr, OsString},
@@ -27,14 +27,14 @@ const NO_LINK: OFlag = OFlag::O_NOFOLLOW.union(OFlag::O_CLOEXEC);
 
 /// What happens to a directory or a pipe that is at a member's path already.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Existing {
+pub enum Existing {
     /// As with `cp`: the directory keeps its attributes, and the pipe is in the way.
     Keep,
     /// As with `tar`: the directory gets the member's mode and time, and the pipe is replaced.
     Replace,
 }
 
-pub(crate) struct Tree {
+pub struct Tree {
     root: File,
     existing: Existing,
     /// The owner of new directories that are no members.
@@ -59,7 +59,7 @@ struct Directory {
 
 impl Tree {
     /// `root` itself may be a link, because it is not named by the archive.
-    pub(crate) fn open(root: &Path, existing: Existing, owner: Option<Owner>) -> io::Result<Self> {
+    pub fn open(root: &Path, existing: Existing, owner: Option<Owner>) -> io::Result<Self> {
         let root = open(root, OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC, Mode::empty())?.into();
         let (directories, numbers, open) = Default::default();
         Ok(Self { root, existing, owner, directories, numbers, open, has_owners: true })
@@ -67,7 +67,7 @@ impl Tree {
 
     /// Writes a member at this path, and the directories above it. A file gets its name when it is complete, and replaces
     /// an earlier file or link.
-    pub(crate) fn add(&mut self, path: &[OsString], member: Member<'_>, attributes: Attributes) -> io::Result<()> {
+    pub fn add(&mut self, path: &[OsString], member: Member<'_>, attributes: Attributes) -> io::Result<()> {
         self.has_owners &= match member {
             Member::Directory => return self.add_directory(path, attributes),
             Member::File(content) => self.replace(path, |directory, draft| {
@@ -92,13 +92,13 @@ impl Tree {
     }
 
     /// Moves a file of the same file system to this path.
-    pub(crate) fn move_in(&mut self, file: &Path, path: &[OsString]) -> io::Result<()> {
+    pub fn move_in(&mut self, file: &Path, path: &[OsString]) -> io::Result<()> {
         let (name, above) = split(path)?;
         Ok(renameat(AT_FDCWD, file, self.enter(above)?, name)?)
     }
 
     /// Gives the directories their attributes. Returns false if an owner could not be set without root.
-    pub(crate) fn finish(mut self) -> io::Result<bool> {
+    pub fn finish(mut self) -> io::Result<bool> {
         for number in (0..self.directories.len()).rev() {
             let Some(attributes) = self.directories[number].attributes else { continue };
             let path = self.path_of(number);

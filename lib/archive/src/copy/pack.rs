@@ -104,7 +104,7 @@ fn header(found: &Metadata, kind: EntryType) -> Header {
 }
 
 /// As many bytes of a file as its header has announced.
-pub(crate) struct ExactSizeReader(pub(crate) io::Take<File>);
+pub struct ExactSizeReader(pub io::Take<File>);
 
 impl Read for ExactSizeReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {

@@ -15,10 +15,10 @@ const HEADER_BYTES_MAX: u64 = 1 << 20;
 /// The type of the entry that `tar --label` adds.
 const LABEL: u8 = b'V';
 
-pub(crate) type Entry<'a, 'b> = tar::Entry<'a, &'b mut dyn Read>;
+pub type Entry<'a, 'b> = tar::Entry<'a, &'b mut dyn Read>;
 
 /// Visits each entry. `early_end` is the error for an archive without its last block; without it, that block may be missing.
-pub(crate) fn for_each_entry(
+pub fn for_each_entry(
     from: &mut dyn Read,
     early_end: Option<&str>,
     visit: &mut dyn FnMut(&mut Entry<'_, '_>) -> io::Result<()>,
@@ -40,7 +40,7 @@ pub(crate) fn for_each_entry(
 }
 
 /// The parts of a relative path without `..`.
-pub(crate) fn names(path: &Path) -> io::Result<Vec<OsString>> {
+pub fn names(path: &Path) -> io::Result<Vec<OsString>> {
     let name = |part| match part {
         Component::Normal(name) => Ok(name.to_owned()),
         _ => Err(io::Error::other(format!("{} leads out of the destination", path.display()))),
@@ -50,7 +50,7 @@ pub(crate) fn names(path: &Path) -> io::Result<Vec<OsString>> {
 
 impl<'a> Member<'a> {
     /// None: a device, or an unknown type.
-    pub(crate) fn of(entry: &'a mut Entry<'_, '_>) -> io::Result<Option<Self>> {
+    pub fn of(entry: &'a mut Entry<'_, '_>) -> io::Result<Option<Self>> {
         let target = || io::Result::Ok(entry.link_name()?.unwrap_or_default().into_owned());
         Ok(Some(match entry.header().entry_type() {
             EntryType::Directory => Self::Directory,

@@ -1,9 +1,7 @@
-//! Reads the members of an untrusted archive, and checks that it is complete.
+//! Reads the members of a volume's untrusted archive, and checks that it is complete.
 
-use super::BLOCK_BYTES;
 use crate::{
-    exec::CHUNK_BYTES,
-    fetch::{Packing, find_tar},
+    compression::{Packing, find_tar},
     unpack::{Entry, Member, cannot, check_depth, for_each_entry, names},
 };
 use std::{
@@ -11,6 +9,11 @@ use std::{
     io::{self, BufReader, Cursor, Read},
 };
 use tar::EntryType;
+
+/// Headers and contents take whole blocks.
+pub const BLOCK_BYTES: u64 = 512;
+
+const READ_BYTES: usize = 64 << 10;
 
 const TRUNCATED: &str = "the archive is truncated";
 
@@ -26,7 +29,7 @@ pub fn decompress(mut from: impl Read + 'static) -> io::Result<impl Read> {
         _ => "it is not a tar archive, either plain or compressed with gzip, bzip2 or xz",
     };
     let packing = Packing::of(&mut first.as_slice())?;
-    let whole = BufReader::with_capacity(CHUNK_BYTES, Cursor::new(first).chain(from));
+    let whole = BufReader::with_capacity(READ_BYTES, Cursor::new(first).chain(from));
     find_tar(whole, packing)?.ok_or_else(|| io::Error::other(otherwise))
 }
 
@@ -45,7 +48,7 @@ pub fn content_bytes(from: impl Read) -> io::Result<u64> {
 }
 
 /// Visits each member with the parts of its path, and reads the input to its end.
-pub(super) fn for_each_member(
+pub fn for_each_member(
     mut from: impl Read,
     mut visit: impl FnMut(&[OsString], &mut Entry<'_, '_>) -> io::Result<()>,
 ) -> io::Result<()> {

@@ -12,7 +12,7 @@ mod unpack;
 pub use pack::{pack, pack_file};
 pub use unpack::{unpack, unpack_file};
 
-pub(crate) use pack::ExactSizeReader;
+pub use pack::ExactSizeReader;
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
 

@@ -1,15 +1,15 @@
 //! The owner, mode and modification time of an unpacked file.
 
 use super::Entry;
-use crate::host::users::{self, Owner};
 use nix::{
     fcntl::AtFlags,
     sys::{
         stat::{UtimensatFlags, futimens, utimensat},
         time::TimeSpec,
     },
-    unistd::fchownat,
+    unistd::{fchownat, geteuid},
 };
+use proffer_os::owner::Owner;
 use std::{
     fs::{File, Permissions},
     io::{self, ErrorKind},
@@ -18,16 +18,16 @@ use std::{
 
 /// Each missing one stays as the file was created.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Attributes {
-    pub(crate) owner: Option<Owner>,
-    pub(crate) mode: Option<u32>,
+pub struct Attributes {
+    pub owner: Option<Owner>,
+    pub mode: Option<u32>,
     /// In seconds since 1970.
-    pub(crate) modified: Option<i64>,
+    pub modified: Option<i64>,
 }
 
 impl Attributes {
     /// The entry's time, and those bits of its mode that are in `mask`.
-    pub(crate) fn of(entry: &mut Entry<'_, '_>, mask: u32) -> io::Result<Self> {
+    pub fn of(entry: &mut Entry<'_, '_>, mask: u32) -> io::Result<Self> {
         let extended = entry.pax_extensions()?.into_iter().flatten().flatten().find(|one| one.key_bytes() == b"mtime");
         let modified = extended.and_then(|time| time.value().ok()?.split('.').next()?.parse::<i64>().ok());
         let header = entry.header();
@@ -36,7 +36,7 @@ impl Attributes {
     }
 
     /// Returns false if the owner could not be set without root.
-    pub(crate) fn apply(self, file: &File) -> io::Result<bool> {
+    pub fn apply(self, file: &File) -> io::Result<bool> {
         let has_owner = self.set_owner(|Owner { uid, gid }| fchown(file, Some(uid), Some(gid)))?;
         if let Some(time) = self.time() {
             futimens(file, &time, &time)?;
@@ -60,7 +60,7 @@ impl Attributes {
 
     fn set_owner(self, change: impl FnOnce(Owner) -> io::Result<()>) -> io::Result<bool> {
         match self.owner.map_or(Ok(()), change) {
-            Err(error) if error.kind() == ErrorKind::PermissionDenied && users::own() != 0 => Ok(false),
+            Err(error) if error.kind() == ErrorKind::PermissionDenied && !geteuid().is_root() => Ok(false),
             changed => changed.map(|()| true),
         }
     }
