@@ -8,8 +8,6 @@ use proffer_framework::{
 };
 use std::path::Path;
 
-pub const BALANCER_PERMISSIONS: &str = "view,tls-keys";
-
 /// How long the token of a role on this machine is valid, in milliseconds. The role uses it at once.
 const VALID_MS: u64 = 5 * 60 * 1000;
 
@@ -48,7 +46,7 @@ impl Cluster {
     }
 
     pub(crate) async fn token_for_role(&mut self, role: Role) -> Result<v1::CreatedToken, Error> {
-        let granted = if role == Role::LoadBalancer { BALANCER_PERMISSIONS } else { "" };
+        let granted = if role == Role::LoadBalancer { access::BALANCER_PERMISSIONS } else { "" };
         let request = v1::CreateTokenRequest {
             kind: "service".to_owned(),
             name: role.to_string(),

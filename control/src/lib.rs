@@ -21,7 +21,7 @@ mod supervise;
 pub mod zookeeper;
 
 pub use address::own_address;
-pub use cluster::{BALANCER_PERMISSIONS, Cluster};
+pub use cluster::Cluster;
 pub use control_machines::Health;
 pub use ensemble::{Listed, health, set_paused};
 pub use installation::{Installation, Unusable};

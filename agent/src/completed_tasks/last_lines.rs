@@ -28,7 +28,8 @@ impl LastLines {
             kind: wire::TASK_OUTPUT.to_owned(),
             time_ms: task.latest.timestamp.0,
             subjects: vec![Subject::task(&task.key).into(), Subject::agent(agent, "").into()],
-            details: [(wire::STDOUT_LINES.to_owned(), stdout.lines().count().to_string())].into(),
+            details: [(proto_types::reported_output::STDOUT_LINES.to_owned(), stdout.lines().count().to_string())]
+                .into(),
             output: stdout + &stderr,
             ..v1::HistoryEvent::default()
         });

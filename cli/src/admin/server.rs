@@ -63,7 +63,7 @@ fn without_scheme(address: &str) -> &str {
 
 fn leader(status: &v1::ClusterStatus) -> Option<v1::ServerRecord> {
     let v1::Cluster { leader: address, version, .. } = status.cluster.clone()?;
-    let machine = proffer_server::origin_check::host_of(&address).to_owned();
+    let machine = proffer_client::hosts::host_of(&address).to_owned();
     let url = status.console_url.clone();
     let announcement =
         Some(v1::Announcement { role: "master".to_owned(), address, url, version, ..Default::default() });

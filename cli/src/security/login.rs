@@ -118,7 +118,7 @@ fn address_of(frameworks: &[v1::FrameworkRecord], name: &str) -> String {
 }
 
 async fn of_administrator(directory: &Path, operator: Operator) -> Result<Token> {
-    let credential = membership::credential_in(directory)?;
+    let credential = proffer_client::credentials::role_files::credential_in(directory)?;
     let credential = credential
         .ok_or_else(|| usage(format!("--as-master: {} contains no master certificate", directory.display())))?;
     let mut operator = operator.with_credential(credential);

@@ -8,11 +8,11 @@ use super::{
     logs::reader::Screen,
 };
 use crate::{interrupts::Interrupts, master_option::MasterOption, usage};
-use agent_executor::exec::CHUNK_BYTES;
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use proffer_archive::copy;
 use proffer_proto::v1::exec_start::Action;
+use proto_types::exec::CHUNK_BYTES;
 use std::{
     fs::{self, File, Permissions},
     io::{self, BufReader, BufWriter, Seek},

@@ -6,12 +6,12 @@ use crate::{
     task::exec::session::{Sender, Session},
     usage,
 };
-use agent_executor::exec::CHUNK_BYTES;
 use anyhow::{Context, Result};
 use clap::Args;
 use indicatif::ProgressBar;
 use proffer_archive::volume::{self, decompress};
 use proffer_proto::v1::VolumeImportOptions;
+use proto_types::exec::CHUNK_BYTES;
 use std::{
     fs::File,
     io::{self, IsTerminal, Read, Seek, SeekFrom, Write},

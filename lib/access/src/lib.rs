@@ -22,6 +22,9 @@ pub use permissions::Permissions;
 pub use proto_types::{principal::Kind, unix_id::OWNER};
 pub use rate_limits::Limits;
 
+/// The permissions of a load balancer.
+pub const BALANCER_PERMISSIONS: &str = "view,tls-keys";
+
 /// Whether the owner of a framework may choose where a command sends its requests. A user could name another server, or
 /// redirect to one that trusts the caller's machine. Principals have no kind on a cluster without credentials.
 #[must_use]

@@ -16,6 +16,7 @@ pub mod discovery;
 pub mod exit;
 #[cfg(feature = "full")]
 pub mod framework_api;
+pub mod hosts;
 mod listeners;
 #[cfg(feature = "full")]
 pub mod local_socket;

@@ -2,14 +2,12 @@
 
 use crate::{
     Error, Member, Options, Setup,
-    certificate::{
-        enrol_and_renew::{Failure, until_decided},
-        files::Files,
-    },
+    certificate::enrol_and_renew::{Failure, until_decided},
     leader::Leader,
 };
 use access::{Kind, token::Token};
 use coordination::Masters;
+use proffer_client::credentials::role_files::Files;
 use proffer_client::{credentials::Credential, discovery::Store, secrets, tls::Keyring};
 use proffer_proto::v1::EnrolRequest;
 use proffer_server::origin_check::HostOptions;

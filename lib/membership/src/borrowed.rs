@@ -2,12 +2,13 @@
 
 use crate::{
     Error, Options,
-    certificate::{files::Files, operator::OperatorCertificate},
+    certificate::operator::OperatorCertificate,
     leader::Leader,
     member::{Current, credential_of},
 };
 use access::Kind;
 use coordination::Masters;
+use proffer_client::credentials::role_files::Files;
 use proffer_client::{
     discovery::{Discovery, Store},
     tls::Keyring,

@@ -19,13 +19,13 @@ pub mod wire;
 
 pub use admission::{check_join, is_of_other_cluster, join_ahead};
 pub use borrowed::borrow;
-pub use certificate::files::{DIRECTORY, credential_in};
-pub use certificate::hosts::is_shared_host;
 pub use member::{Member, Setup};
 pub use options::Options;
+pub use proffer_client::credentials::role_files::DIRECTORY;
 pub use reporting::events::RESTORED;
 
-use std::path::PathBuf;
+use proffer_client::credentials::{Credential, role_files};
+use std::path::{Path, PathBuf};
 
 /// Why a role cannot become a member. The operator has to change something.
 #[derive(Debug, thiserror::Error)]
@@ -43,4 +43,15 @@ pub enum Error {
     Refused(String),
     #[error("--history")]
     History(#[from] history::Error),
+}
+
+impl From<role_files::Error> for Error {
+    fn from(error: role_files::Error) -> Self {
+        Self::File { option: "--dir", path: error.path, why: error.why }
+    }
+}
+
+/// The certificate of the role that works in a directory, as a credential, if it has one from the cluster.
+pub fn credential_in(directory: &Path) -> Result<Option<Credential>, Error> {
+    Ok(role_files::credential_in(directory)?)
 }

@@ -2,12 +2,7 @@
 
 use crate::{
     Error, Options,
-    certificate::{
-        authorities,
-        files::{Files, State},
-        hosts,
-        operator::OperatorCertificate,
-    },
+    certificate::{authorities, hosts, operator::OperatorCertificate},
     leader::Leader,
     server_id::ServerId,
     verifier::Answers,
@@ -16,6 +11,7 @@ use access::Kind;
 use coordination::Masters;
 use futures::future::BoxFuture;
 use history::{AuditLog, EventLog};
+use proffer_client::credentials::role_files::{Files, State};
 use proffer_client::{
     credentials::Credential,
     discovery::{Discovery, Store},

@@ -8,9 +8,6 @@ use proto_types::{Principal, TaskKey};
 /// The kind of the event in which an agent reports the last output lines of a task.
 pub const TASK_OUTPUT: &str = Event::TASK_OUTPUT;
 
-/// The detail of a task's end that says how many lines of its output are standard output. Standard error follows.
-pub const STDOUT_LINES: &str = "stdout_lines";
-
 /// The old form of `FindResponsibleUser`: servers of 0.4 put it before a user's id in `Identify`.
 pub const RESPONSIBLE_FOR: &str = "responsible-for:";
 

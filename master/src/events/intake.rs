@@ -27,7 +27,7 @@ fn output(caller: &Identity, snapshot: &Snapshot, event: Event) -> Option<Event>
     let agent: AgentId = agent.id.parse().ok()?;
     let is_its_own = snapshot.agents.get(&agent).is_some_and(|agent| agent.principal == caller.principal);
     let Event { time_ms, kind, output, mut details, .. } = event;
-    details.retain(|name, _| name == membership::wire::STDOUT_LINES);
+    details.retain(|name, _| name == proto_types::reported_output::STDOUT_LINES);
     let id = tasks::id(Event::TASK_ENDED, &key, &agent, Wall(time_ms)) + Event::OUTPUT_SUFFIX;
     (is_its_own || caller.is_unchecked()).then(|| Event { id, time_ms, kind, output, details, ..Event::default() })
 }

@@ -25,7 +25,7 @@ pub use agents::{agent, attributes, condition, drain, host_list, partition};
 pub use cluster::{problem, registry, release, server, subject};
 pub use offers::{constraints, demand, offer, verdict};
 pub use protocol::{
-    capabilities, executor_messages, files, link, reconcile, refusal_code, scheduling, stored_state, weight,
+    capabilities, exec, executor_messages, files, link, reconcile, refusal_code, scheduling, stored_state, weight,
 };
 pub use tasks::{
     container, control, health, ipc, limits, metering, output, reported_output, status, successors, task, termination,

@@ -21,6 +21,7 @@ mod terminal;
 pub use container::start_in_container;
 pub use error::Error;
 pub use process::start_in_process;
+pub use proto_types::exec::{CHUNK_BYTES, INPUT_BYTES_AHEAD};
 pub use supervisor::run;
 pub use terminal::Window;
 
@@ -31,12 +32,6 @@ use tokio::io::AsyncWrite;
 
 /// The first argument of the program that supervises an exec session.
 pub const COMMAND: &str = "visit";
-
-/// The most bytes of input or output in one message.
-pub const CHUNK_BYTES: usize = 64 << 10;
-
-/// The most bytes of input that a caller may send ahead of the command.
-pub const INPUT_BYTES_AHEAD: usize = 1 << 20;
 
 /// The exit codes of shells for a command that cannot be run, and for one that is not found.
 const NOT_RUNNABLE: u8 = 126;

@@ -108,7 +108,7 @@ async fn create(options: &Create) -> Result<()> {
         Kind::LoginNode => return create_for_login_node(options, account).await,
         Kind::Control => vec![create_one(options, Kind::Master, account).await?],
         Kind::LoadBalancer => {
-            let granted = [control::BALANCER_PERMISSIONS, &account.granted].join(",").trim_end_matches(',').to_owned();
+            let granted = [access::BALANCER_PERMISSIONS, &account.granted].join(",").trim_end_matches(',').to_owned();
             vec![create_one(options, Kind::Service, v1::AccountChange { granted, ..account }).await?]
         }
         kind => vec![create_one(options, kind, account).await?],
@@ -133,7 +133,7 @@ async fn create_all(options: &Create, account: &v1::AccountChange) -> Result<Vec
         return Err(usage("--quiet, permissions and limits apply to a single token; name its kind instead of `all`"));
     }
     let mut tokens = Vec::new();
-    let services = ["", control::BALANCER_PERMISSIONS, "view"].map(|granted| (Kind::Service, granted));
+    let services = ["", access::BALANCER_PERMISSIONS, "view"].map(|granted| (Kind::Service, granted));
     for (kind, granted) in [(Kind::Master, ""), (Kind::Agent, "")].into_iter().chain(services) {
         let account = v1::AccountChange { granted: granted.to_owned(), ..Default::default() };
         tokens.push(create_one(options, kind, account).await?);
@@ -243,7 +243,7 @@ impl Listed for v1::MachineRecord {
     fn cells(&self) -> Vec<String> {
         let state =
             if self.revoked.is_empty() { expiry(Some(self.expires_ms)) } else { format!("revoked: {}", self.revoked) };
-        let hosts = self.hosts.iter().map(String::as_str).filter(|host| !membership::is_shared_host(host));
+        let hosts = self.hosts.iter().map(String::as_str).filter(|host| !proffer_client::hosts::is_shared_host(host));
         vec![self.principal.clone(), self.token_id.clone(), state, hosts.collect::<Vec<_>>().join(",")]
     }
 

@@ -92,7 +92,8 @@ fn confirm(id: &str, machines: &[&v1::MachineRecord], is_confirmed: bool) -> Res
     }
     eprintln!("Withdrawing token {id} disconnects {}:", count(machines.len() as u64, "machine"));
     for machine in machines.iter().take(NAMED_MAX) {
-        let hosts = machine.hosts.iter().map(String::as_str).filter(|host| !membership::is_shared_host(host));
+        let hosts =
+            machine.hosts.iter().map(String::as_str).filter(|host| !proffer_client::hosts::is_shared_host(host));
         eprintln!("  {} {}", machine.principal, hosts.collect::<Vec<_>>().join(","));
     }
     if machines.len() > NAMED_MAX {

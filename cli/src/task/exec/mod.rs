@@ -5,10 +5,10 @@ pub(crate) mod target;
 mod terminal;
 
 use crate::{lookup::TASKS_HELP, master_option::MasterOption};
-use agent_executor::exec::CHUNK_BYTES;
 use anyhow::Result;
 use clap::Args;
 use proffer_proto::v1::{ExecCommand, TerminalSize, exec_start::Action};
+use proto_types::exec::CHUNK_BYTES;
 use session::{Event, Session};
 use std::{
     io::{self, BufReader, IsTerminal},

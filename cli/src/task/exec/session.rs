@@ -1,12 +1,12 @@
 //! The client's side of an exec session.
 
-use agent_executor::exec::{CHUNK_BYTES, INPUT_BYTES_AHEAD};
 use anyhow::{Result, anyhow, bail};
 use proffer_framework::operator::Operator;
 use proffer_proto::v1::{
     ExecInput, ExecOutput, ExecStart, TaskRecord, TerminalSize, exec_input::Input, exec_output::Output,
     exec_service_client::ExecServiceClient, exec_start::Action, terminal_service_client::TerminalServiceClient,
 };
+use proto_types::exec::{CHUNK_BYTES, INPUT_BYTES_AHEAD};
 use std::{io, sync::Arc};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::{StreamExt, wrappers::ReceiverStream};

@@ -13,10 +13,10 @@ use crate::{
 };
 use anyhow::Result;
 use clap::Args;
-use membership::wire::STDOUT_LINES;
 use outage::Outage;
 use proffer_client::{datetime, printable};
 use proffer_framework::operator::{FileWanted, Operator, OperatorError};
+use proto_types::reported_output::STDOUT_LINES;
 use reader::{KEEP_MORE, Lines, ReadError, Reader, Screen};
 use std::{
     process::ExitCode,

@@ -5,7 +5,6 @@
 
 use super::follow::Progress;
 use crate::task::exec::session::{Event, Session};
-use agent_executor::exec::CHUNK_BYTES;
 use anyhow::{Context, Result, bail};
 use nix::{
     poll::{PollFd, PollFlags, PollTimeout, poll},
@@ -17,6 +16,7 @@ use proffer_framework::{
     operator::{FileWanted, Operator},
 };
 use proffer_proto::v1::{ExecCommand, ExecStart, exec_input::Input, exec_start::Action};
+use proto_types::exec::CHUNK_BYTES;
 use std::{
     io::{self, BufReader},
     os::fd::BorrowedFd,

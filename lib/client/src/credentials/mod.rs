@@ -2,6 +2,8 @@
 
 pub mod login_node;
 pub mod logins;
+#[cfg(feature = "full")]
+pub mod role_files;
 
 use crate::tls::Keyring;
 use access::token::{self, Token};

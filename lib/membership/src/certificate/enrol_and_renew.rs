@@ -1,9 +1,10 @@
 //! Requests a certificate from the leading master, and renews it.
 
-use super::{files::State, operator::OperatorCertificate};
+use super::operator::OperatorCertificate;
 use crate::{Error, Member};
 use access::{Kind, token::Token};
 use futures::future::BoxFuture;
+use proffer_client::credentials::role_files::State;
 use proffer_client::{
     credentials::Credential,
     datetime,
@@ -263,12 +264,12 @@ impl Member {
     pub fn master_key(&self) -> Result<Option<Vec<u8>>, Error> {
         let damaged = || self.0.files.damaged(MASTER_KEY, "it is cut off or damaged");
         let decode = |text: String| hex::decode(text.trim()).ok().filter(|key| key.len() == 32).ok_or_else(damaged);
-        self.0.files.read(MASTER_KEY)?.map(decode).transpose()
+        Ok(self.0.files.read(MASTER_KEY)?.map(decode).transpose()?)
     }
 
     /// Stores a master's key to the secrets in the registry.
     pub fn keep_master_key(&self, key: &[u8]) -> Result<(), Error> {
-        self.0.files.write(MASTER_KEY, &format!("{}\n", hex::encode(key)))
+        Ok(self.0.files.write(MASTER_KEY, &format!("{}\n", hex::encode(key)))?)
     }
 
     /// The fingerprints of the authorities in `--ca`, if the operator's certificate identifies this role.

@@ -2,15 +2,15 @@
 
 use crate::Setup;
 use access::Kind;
-use proffer_client::own_address::interface_addresses;
-use proffer_server::origin_check::{host_of, own_names};
+use proffer_client::{
+    hosts::{DOMAINS, host_of},
+    own_address::interface_addresses,
+};
+use proffer_server::origin_check::own_names;
 use std::net::IpAddr;
 
 /// The most addresses of interfaces in a certificate. A machine with containers may have hundreds.
 const ADDRESSES_MAX: usize = 16;
-
-/// The default domains of `proffer dns` and of Mesos-DNS.
-const DOMAINS: [&str; 2] = ["proffer", "mesos"];
 
 /// Any master may lead, and its number changes when another one comes or goes.
 const MASTER_NAMES: [&str; 7] = ["leader", "master", "master0", "master1", "master2", "master3", "master4"];
@@ -26,13 +26,6 @@ pub(crate) fn of(setup: &Setup<'_>) -> Vec<String> {
     hosts.sort();
     hosts.dedup();
     hosts
-}
-
-/// Whether many machines have this name in their certificates, so that it does not tell them apart.
-#[must_use]
-pub fn is_shared_host(host: &str) -> bool {
-    proffer_client::credentials::is_loopback(host)
-        || host.rsplit_once('.').is_some_and(|(_, domain)| DOMAINS.contains(&domain))
 }
 
 /// What `proffer dns` calls this role, without the domain.

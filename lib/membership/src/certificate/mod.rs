@@ -2,6 +2,5 @@
 
 pub(crate) mod authorities;
 pub(crate) mod enrol_and_renew;
-pub(crate) mod files;
 pub(crate) mod hosts;
 pub(crate) mod operator;

@@ -8,7 +8,8 @@
 mod names;
 pub mod proxy;
 
-pub use names::{HostPattern, host_of, own_names};
+pub use names::{HostPattern, own_names};
+pub use proffer_client::hosts::host_of;
 
 use crate::{gate::Gate, handshake::TlsCredentials, serve::Peer};
 use axum::{

@@ -1,5 +1,6 @@
 //! The host names under which browsers may reach this machine.
 
+use proffer_client::hosts::host_of;
 use std::{fmt, net::IpAddr, str::FromStr};
 
 /// Domains below which nobody can register a name, so that no stranger can point one at this machine. The last two are
@@ -85,17 +86,6 @@ impl Names {
     pub(super) fn is_added(&self, host: &str) -> bool {
         let host = plain(host);
         self.added.iter().any(|pattern| pattern.matches(&host))
-    }
-}
-
-#[must_use]
-pub fn host_of(authority: &str) -> &str {
-    if let Some((address, _)) = authority.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-        return address;
-    }
-    match authority.rsplit_once(':') {
-        Some((host, port)) if !host.contains(':') && port.bytes().all(|digit| digit.is_ascii_digit()) => host,
-        _ => authority,
     }
 }
 

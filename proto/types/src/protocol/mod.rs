@@ -1,6 +1,7 @@
 //! The messages between masters, agents, executors and schedulers, as validated values.
 
 pub mod capabilities;
+pub mod exec;
 pub mod executor_messages;
 mod explanation;
 pub mod files;

@@ -2,6 +2,9 @@
 
 use crate::{TaskInfo, TaskStatus};
 
+/// The detail of a task's end that says how many lines of its output are standard output. Standard error follows.
+pub const STDOUT_LINES: &str = "stdout_lines";
+
 /// The label that is the old form of [`TaskInfo::reports_output`].
 pub const REPORT_OUTPUT: &str = "proffer.report_output";
 

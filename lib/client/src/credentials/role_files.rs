@@ -1,7 +1,6 @@
 //! The files in `DIR/security`, which only the role's user may read.
 
-use crate::Error;
-use proffer_client::{
+use crate::{
     credentials::Credential,
     tls::{CertifiedKey, Keyring, certificate},
 };
@@ -17,42 +16,50 @@ pub const DIRECTORY: &str = "security";
 const STATE: &str = "membership.json";
 const CERTIFICATE: &str = "certificate.pem";
 
+/// A file that cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("--dir: {}: {why}", path.display())]
+pub struct Error {
+    pub path: PathBuf,
+    pub why: String,
+}
+
 /// What a member remembers besides its certificate.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct State {
+pub struct State {
     /// Empty: it has not joined.
-    pub(crate) principal: String,
+    pub principal: String,
     /// Of the authorities that are trusted. The first one signs.
-    pub(crate) fingerprints: Vec<String>,
+    pub fingerprints: Vec<String>,
     /// The certificates of the cluster's own authorities when it last enrolled, as PEM. Releases before 0.3 stored none.
-    pub(crate) authorities: String,
-    pub(crate) is_open: bool,
+    pub authorities: String,
+    pub is_open: bool,
     /// The fingerprint of the authority that signed when it last enrolled.
-    pub(crate) authority: String,
+    pub authority: String,
     /// When to enrol again, by this machine's clock, in milliseconds since 1970.
-    pub(crate) renew_ms: u64,
+    pub renew_ms: u64,
     /// When the certificate expires with which it last enrolled, or that it got then.
-    pub(crate) expires_ms: u64,
+    pub expires_ms: u64,
     /// The names that it asked for.
-    pub(crate) hosts: Vec<String>,
+    pub hosts: Vec<String>,
     /// The SHA-256 of the secret of the token with which it joined.
-    pub(crate) token_hash: String,
+    pub token_hash: String,
     /// In hexadecimal. Empty unless it runs a framework.
-    pub(crate) framework_key: String,
+    pub framework_key: String,
 }
 
 /// The files of one role.
 #[derive(Debug, Clone)]
-pub(crate) struct Files(PathBuf);
+pub struct Files(PathBuf);
 
 impl Files {
-    pub(crate) fn below(directory: &Path) -> Self {
+    pub fn below(directory: &Path) -> Self {
         Self(directory.join(DIRECTORY))
     }
 
     /// None: there is no such file.
-    pub(crate) fn read(&self, name: &str) -> Result<Option<String>, Error> {
+    pub fn read(&self, name: &str) -> Result<Option<String>, Error> {
         match fs::read(self.0.join(name)) {
             Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => Ok(None),
@@ -60,17 +67,17 @@ impl Files {
         }
     }
 
-    pub(crate) fn write(&self, name: &str, content: &str) -> Result<(), Error> {
-        proffer_client::secrets::write(&self.0.join(name), content.as_bytes())
+    pub fn write(&self, name: &str, content: &str) -> Result<(), Error> {
+        crate::secrets::write(&self.0.join(name), content.as_bytes())
             .map_err(|error| self.error(name, error.to_string()))
     }
 
-    pub(crate) fn state(&self) -> Result<State, Error> {
+    pub fn state(&self) -> Result<State, Error> {
         let Some(text) = self.read(STATE)? else { return Ok(State::default()) };
         serde_json::from_str(&text).map_err(|_| self.damaged(STATE, "it is cut off or damaged"))
     }
 
-    pub(crate) fn write_state(&self, state: &State) -> Result<(), Error> {
+    pub fn write_state(&self, state: &State) -> Result<(), Error> {
         self.write(
             STATE,
             &serde_json::to_string_pretty(state).unwrap_or_else(|_| unreachable!("it only has texts and integers")),
@@ -78,12 +85,12 @@ impl Files {
     }
 
     /// The certificate from the cluster's authority, with its key.
-    pub(crate) fn certificate(&self) -> Result<Option<Arc<CertifiedKey>>, Error> {
+    pub fn certificate(&self) -> Result<Option<Arc<CertifiedKey>>, Error> {
         self.read(CERTIFICATE)?.map(|text| self.parse(&text)).transpose()
     }
 
     /// Stores a key and its certificates, all as PEM, in one file so that they always fit.
-    pub(crate) fn write_certificate(&self, key: &str, chain: &str) -> Result<Arc<CertifiedKey>, Error> {
+    pub fn write_certificate(&self, key: &str, chain: &str) -> Result<Arc<CertifiedKey>, Error> {
         // The key comes last, so a file that is cut off anywhere is noticed.
         let text = format!("{chain}{key}");
         let parsed = self.parse(&text)?;
@@ -95,12 +102,12 @@ impl Files {
         parsed.map(Arc::new).map_err(|why| self.damaged(CERTIFICATE, &why.to_string()))
     }
 
-    pub(crate) fn damaged(&self, name: &str, why: &str) -> Error {
+    pub fn damaged(&self, name: &str, why: &str) -> Error {
         self.error(name, format!("{why}; restore it, or start with --join and a token from `proffer token create`"))
     }
 
     fn error(&self, name: &str, why: String) -> Error {
-        Error::File { option: "--dir", path: self.0.join(name), why }
+        Error { path: self.0.join(name), why }
     }
 }
 
