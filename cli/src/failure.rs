@@ -1,12 +1,7 @@
 //! How commands fail: one line on standard error, and the exit code.
 
-use crate::{job, services::refusal::Refusal};
 use clap::error::{ContextKind, ContextValue};
-use proffer_client::exit::{Usage, chain, one_line};
-use proffer_framework::{
-    Error,
-    operator::{OperatorError, OperatorError::Refused},
-};
+use proffer_client::exit::{chain, one_line};
 use std::process::ExitCode;
 
 /// Longer messages are cut. They may quote users' text.
@@ -68,16 +63,11 @@ pub(crate) fn report(error: &anyhow::Error, only_prints: bool) -> ExitCode {
 }
 
 fn code(error: &anyhow::Error) -> u8 {
-    let usage = error.chain().any(|cause| {
-        cause.is::<Usage>()
-            || matches!(cause.downcast_ref(), Some(control::Error::Usage(_)))
-            || matches!(cause.downcast_ref(), Some(Error::Address { .. } | Error::Role(_) | Error::Unreachable { .. }))
-            || matches!(cause.downcast_ref(), Some(OperatorError::Unreachable { .. }))
-            || matches!(cause.downcast_ref(), Some(Refused(proffer_framework::Refusal::Invalid { .. })))
-            || cause.downcast_ref::<Refusal>().is_some_and(Refusal::is_usage)
-            || cause.downcast_ref::<job::Refusal>().is_some_and(job::Refusal::is_misuse)
-    });
-    if usage { proffer_client::exit::USAGE } else { proffer_client::exit::FAILED }
+    #[cfg(feature = "servers")]
+    if error.chain().any(crate::servers::is_usage) {
+        return proffer_client::exit::USAGE;
+    }
+    if error.chain().any(cli_commands::is_usage) { proffer_client::exit::USAGE } else { proffer_client::exit::FAILED }
 }
 
 /// Whoever read the output has seen enough.

@@ -1,16 +1,12 @@
 //! The flag `--check` of every role: it reads the settings as a start would, and changes nothing.
 
-use crate::{
-    arguments::{Command, Lazy},
-    usage,
-};
-use anyhow::{Context, Result};
+use crate::arguments::Command;
+#[cfg(feature = "servers")]
+use crate::servers;
+use anyhow::Result;
 use clap::{Arg, ArgAction, ArgMatches, FromArgMatches};
-use proffer_framework::MasterAddress;
-use proffer_server::{
-    advertise,
-    telemetry::{self, LogOptions},
-};
+use cli_commands::{Lazy, security::login_node, usage};
+use proffer_process::telemetry::{self, LogOptions};
 use std::{path::PathBuf, process::ExitCode};
 
 const FLAG: &str = "check";
@@ -50,36 +46,13 @@ impl SettingsCheck {
         telemetry::begin(&self.log).map_err(|error| in_file(error.into()))?;
         match command {
             // Its roles name their own files.
-            Command::Control(Lazy(options)) => control::check_settings(&options.machine)?,
-            other => Box::pin(check_role(other)).await.map_err(in_file)?,
+            #[cfg(feature = "servers")]
+            Command::Server(servers::Command::Control(Lazy(options))) => control::check_settings(&options.machine)?,
+            #[cfg(feature = "servers")]
+            Command::Server(role) => Box::pin(servers::check_role(role)).await.map_err(in_file)?,
+            Command::LoginNode(Lazy(options)) => login_node::check(&options).map_err(in_file)?,
+            _ => unreachable!("only roles have the flag"),
         }
         Ok(ExitCode::SUCCESS)
     }
-}
-
-async fn check_role(command: Command) -> Result<()> {
-    match command {
-        Command::Master(Lazy(role)) => {
-            advertise::check(role.options.advertise.as_deref(), role.options.listen)?;
-            role.options.membership.check(access::Kind::Master)?;
-        }
-        Command::Agent(Lazy(role)) => agent::check(&role.options)?,
-        Command::Marathon(Lazy(role)) => {
-            marathon_lite::check(&role.options)?;
-            check_framework(&role.options.instance)?;
-        }
-        Command::Batch(Lazy(role)) => check_framework(&role.options.instance)?,
-        Command::Docker(Lazy(role)) => check_framework(&role.options.instance)?,
-        Command::HaproxyGen(Lazy(role)) => haproxy_gen::check(role.options).await?,
-        Command::Dns(Lazy(role)) => haproxy_gen_dns::check(&role.options)?,
-        Command::LoginNode(Lazy(options)) => crate::security::login_node::check(&options)?,
-        _ => unreachable!("only roles have the flag"),
-    }
-    Ok(())
-}
-
-fn check_framework<D: framework_durable::Defaults>(options: &framework_durable::Options<D>) -> Result<()> {
-    advertise::check(options.advertise.as_deref(), options.listen)?;
-    MasterAddress::list(&options.master).context("--master")?;
-    Ok(options.check()?)
 }

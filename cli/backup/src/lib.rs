@@ -1,14 +1,12 @@
 //! Backs up a running cluster into one file, and restores the stores of its master and frameworks from it.
 
 mod create;
-mod destination;
 mod file;
 pub mod frameworks;
 pub mod restore;
 mod stores;
 
 pub use create::{Omissions, create};
-pub use destination::{Destination, directory_of};
 
 /// What was asked for wrongly.
 fn usage(message: impl Into<String>) -> anyhow::Error {

@@ -1,9 +1,10 @@
 //! `proffer completions`. Its script calls this program for each completion, so the names come from the cluster.
 
-use crate::{arguments, services::client::Marathon};
+use crate::arguments;
 use anyhow::{Context, Result};
 use clap::{Arg, Args, Command};
 use clap_complete::{ArgValueCandidates, CompleteEnv, CompletionCandidate, Shell, env::Shells};
+use cli_commands::services::client::Marathon;
 use proffer_framework::{
     MasterAddress,
     operator::{Operator, TaskFilter},

@@ -1,9 +1,9 @@
 //! `proffer generate zookeeper`: configures this machine as one server of a ZooKeeper ensemble.
 
 use super::zookeeper_tls::{self, Tls, TlsOptions};
-use crate::{output, security::token::join_commands::quoted, usage};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
+use cli_commands::{output, security::token::join_commands::quoted, usage};
 use control::zookeeper::SETTINGS;
 use std::{
     fmt, fs, io,

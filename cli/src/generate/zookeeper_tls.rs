@@ -1,8 +1,8 @@
 //! The TLS settings of `proffer generate zookeeper`.
 
-use crate::usage;
 use anyhow::{Context, Result};
 use clap::Args;
+use cli_commands::usage;
 use proffer_client::tls::certificate;
 use std::{
     fs,

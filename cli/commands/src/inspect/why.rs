@@ -1,0 +1,179 @@
+//! `proffer why`.
+
+use crate::{
+    job::describe as describe_job,
+    lookup::{Object, Owner, Scope, Tasks, agent_name, look_up, search_tasks},
+    master_option::MasterOption,
+    output,
+    services::{app::describe as describe_app, client::Marathon},
+};
+use anyhow::{Result, bail};
+use clap::Args;
+use proffer_framework::{
+    Explanation, Refusal,
+    operator::{Operator, OperatorError, v1},
+};
+use serde_json::Value;
+use std::process::ExitCode;
+
+/// What `why` takes.
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    #[command(flatten)]
+    master: MasterOption,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    /// An agent, framework, task, role, app, pod or job, by id or name, or as FRAMEWORK/TASK or POD/CONTAINER.
+    subject: String,
+}
+
+/// An explanation, for people and for programs.
+struct Explained {
+    text: String,
+    json: Value,
+}
+
+pub(crate) async fn run(options: Options) -> Result<ExitCode> {
+    let mut operator = options.master.operator();
+    let explained = explain(&mut operator, &options.subject).await?;
+    if options.json {
+        output::Output::new(true).value(&explained.json)?;
+    } else {
+        output::text(&explained.text)?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Asks about whatever has this name.
+async fn explain(operator: &mut Operator, subject: &str) -> Result<Explained> {
+    if subject.starts_with('/')
+        && let Some(explained) = explain_served(operator, subject, None).await?
+    {
+        return Ok(explained);
+    }
+    match Box::pin(look_up(operator, subject, Scope::All)).await? {
+        Some(Object::Framework(framework)) => return Ok(operator.explain_framework(&framework.id).await?.into()),
+        Some(Object::Agent(agent)) => return explain_agent(operator, &agent).await,
+        Some(Object::Tasks(tasks)) if tasks.is_by_id => return explain_tasks(operator, &tasks, subject).await,
+        // A waiting app or job of this name has no tasks, so its framework is asked first.
+        Some(Object::Tasks(_)) | None => {}
+    }
+    // The master also knows tasks that are no longer listed.
+    match operator.explain_task(subject).await {
+        // Without `view`, unknown tasks are refused too. The name may still be the caller's job, app or role.
+        Err(refusal @ OperatorError::Refused(Refusal::Unauthorized(_))) => {
+            if let Some(explained) = explain_served(operator, subject, None).await? {
+                return Ok(explained);
+            }
+            return Ok(operator.explain_role(subject).await.or(Err(refusal))?.into());
+        }
+        Err(OperatorError::Refused(Refusal::NotFound(_) | Refusal::Invalid { .. })) => {}
+        answer => return Ok(answer?.into()),
+    }
+    match operator.explain_role(subject).await {
+        Err(OperatorError::Refused(Refusal::NotFound(_) | Refusal::Invalid { .. })) => {}
+        answer => return Ok(answer?.into()),
+    }
+    if let Some(explained) = explain_served(operator, subject, None).await? {
+        return Ok(explained);
+    }
+    match search_tasks(operator, subject, Scope::Tasks).await? {
+        Some(tasks) => explain_tasks(operator, &tasks, subject).await,
+        None => bail!("there is no agent, framework, task, role, app or job {subject}"),
+    }
+}
+
+async fn explain_agent(operator: &mut Operator, agent: &v1::AgentRecord) -> Result<Explained> {
+    match operator.explain_agent(&agent.id).await {
+        // Masters of earlier versions do not know the question.
+        Err(OperatorError::Refused(Refusal::Invalid { .. })) => {
+            bail!("this master cannot explain agents; `proffer agents` shows the state of {}", agent_name(agent))
+        }
+        answer => Ok(answer?.into()),
+    }
+}
+
+/// Explains a job, the app or pod of several tasks, or else one task.
+async fn explain_tasks(operator: &mut Operator, tasks: &Tasks, name: &str) -> Result<Explained> {
+    let owner = match &tasks.owner {
+        Owner::Job(number) if tasks.is_open() => Some(number),
+        Owner::App(path) if tasks.current().len() > 1 => Some(path),
+        _ => None,
+    };
+    if let Some(owner) = owner
+        && let Some(explained) = explain_served(operator, owner, Some(&tasks.framework)).await?
+    {
+        return Ok(explained);
+    }
+    Ok(operator.explain_task(&format!("{}/{}", tasks.framework, tasks.first(name).id)).await?.into())
+}
+
+/// Asks the frameworks that serve HTTP about an app or a job. Those that know neither answer with an error.
+async fn explain_served(operator: &mut Operator, subject: &str, only: Option<&str>) -> Result<Option<Explained>> {
+    let mut frameworks = operator.frameworks().await?;
+    frameworks.retain(|framework| only.is_none_or(|id| framework.id == id));
+    for url in trusted_urls(frameworks) {
+        let Ok(address) = url.parse() else { continue };
+        let Ok(marathon) = Marathon::of(vec![address]) else { continue };
+        if let Ok(json) = marathon.get(format!("explain/{subject}")).await
+            && json["summary"].is_string()
+        {
+            return Ok(Some(Explained { text: describe_app(&json), json }));
+        }
+        if let Some((text, json)) = describe_job(&url, subject).await {
+            return Ok(Some(Explained { text, json }));
+        }
+    }
+    Ok(None)
+}
+
+/// The addresses of the connected frameworks that may receive the caller's credential.
+fn trusted_urls(frameworks: Vec<v1::FrameworkRecord>) -> Vec<String> {
+    let trusted =
+        frameworks.into_iter().filter(|framework| framework.connected && access::may_redirect(&framework.principal));
+    trusted.filter_map(|framework| framework.info).map(|info| info.webui_url).collect()
+}
+
+impl From<Explanation> for Explained {
+    fn from(explanation: Explanation) -> Self {
+        Self { text: describe(&explanation), json: json(&explanation) }
+    }
+}
+
+/// The explanation for people.
+pub fn describe(explanation: &Explanation) -> String {
+    let mut text = explanation.summary.clone();
+    // A summary often holds the weightiest reasons word by word.
+    for reason in explanation.reasons.iter().filter(|reason| !explanation.summary.contains(&reason.message)) {
+        text.push_str("\n  ");
+        text.push_str(&reason.message);
+    }
+    text
+}
+
+fn json(explanation: &Explanation) -> Value {
+    let reasons: Vec<_> = explanation
+        .reasons
+        .iter()
+        .map(|reason| serde_json::json!({ "code": reason.code, "message": reason.message, "agents": reason.agents }))
+        .collect();
+    serde_json::json!({ "summary": explanation.summary, "reasons": reasons })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn frameworks_of_users_and_tasks_are_not_asked() {
+        let framework = |principal: &str| v1::FrameworkRecord {
+            connected: true,
+            principal: principal.to_owned(),
+            info: Some(v1::FrameworkInfo { webui_url: format!("url of {principal}"), ..v1::FrameworkInfo::default() }),
+            ..v1::FrameworkRecord::default()
+        };
+        let frameworks = ["user:ann", "service:batch", "task:f:t", "anonymous"].map(framework);
+        assert_eq!(trusted_urls(frameworks.into()), ["url of service:batch", "url of anonymous"]);
+    }
+}

@@ -1,0 +1,340 @@
+//! Sends a change to marathon-lite and waits for its deployment.
+
+use super::{
+    notes,
+    progress::{Part, ProgressDisplay},
+    running,
+};
+use crate::{
+    interrupts::Interrupts,
+    output::polling::RetryableError,
+    services::{
+        client::{Answer, Marathon, MarathonOption, Request},
+        refusal::Refusal,
+    },
+};
+use anyhow::{Result, bail};
+use clap::Args;
+use proto_types::wording::span;
+use serde::Deserialize;
+use serde_json::Value;
+use std::{process::ExitCode, time::Duration};
+use tokio::time::{Instant, sleep, timeout};
+
+/// The exit code of what was ended by Ctrl-C.
+const INTERRUPTED: u8 = 130;
+/// How often to check how far a deployment is.
+const POLL: Duration = Duration::from_millis(300);
+/// How long each outage of marathon-lite may last. Another instance leads well within this time.
+const OUTAGE_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a command that does not wait for its deployment waits for the notes.
+const NOTES_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What commands take that change something.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct ChangeOptions {
+    #[command(flatten)]
+    pub(crate) wait: WaitOptions,
+    /// Cancel conflicting deployments. One whose release fails is cancelled anyway.
+    #[arg(long)]
+    force: bool,
+}
+
+/// What commands take after which there is something to wait for.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct WaitOptions {
+    #[command(flatten)]
+    pub(crate) marathon: MarathonOption,
+    /// Print the deployment's id and return without waiting for it to finish.
+    #[arg(long, conflicts_with = "timeout")]
+    pub(crate) no_wait: bool,
+    #[command(flatten)]
+    limits: Limits,
+}
+
+/// When a command stops waiting for a deployment.
+#[derive(Debug, Clone, Copy, Default, Args)]
+pub(crate) struct Limits {
+    /// Stop waiting after this time, such as 90s or 5m, and exit with 1. The deployment continues. Default: no limit.
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    timeout: Option<Duration>,
+    /// Keep waiting although instances keep failing. Default: exit with 1 after a crash loop of 10 seconds.
+    #[arg(long)]
+    ignore_crash_loop: bool,
+}
+
+/// A deployment as the server tells of it.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct DeploymentStatus {
+    state: State,
+    #[serde(default)]
+    progress: Vec<Part>,
+    #[serde(default)]
+    reason: String,
+    rolled_back_by: Option<String>,
+    #[serde(default)]
+    notes: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum State {
+    Running,
+    Succeeded,
+    Failed,
+}
+
+impl ChangeOptions {
+    /// Changes something; see [`WaitOptions::submit`].
+    pub(crate) async fn submit(&self, request: Request, running: &[String], done: &str) -> Result<ExitCode> {
+        self.wait.submit(request.with("force", self.force).with("replaceFailed", true), running, done).await
+    }
+}
+
+impl WaitOptions {
+    /// Changes something and waits until that is done, which `done` says then. These apps and pods are to run afterwards.
+    pub(crate) async fn submit(&self, request: Request, running: &[String], done: &str) -> Result<ExitCode> {
+        let mut interrupts = Interrupts::listen()?;
+        let marathon = self.marathon.client()?;
+        let answer = tokio::select! {
+            answer = marathon.ask(request) => answer?,
+            () = interrupts.next() => {
+                eprintln!("proffer: interrupted before marathon-lite answered; `proffer deployment list` shows whether \
+                     the deployment started");
+                return Ok(ExitCode::from(INTERRUPTED));
+            }
+        };
+        let Some(deployment) = &answer.deployment else {
+            eprintln!("{done}");
+            return Ok(ExitCode::SUCCESS);
+        };
+        if self.no_wait {
+            if let Ok(Ok(begun)) = timeout(NOTES_TIMEOUT, marathon.get(format!("deployments/{deployment}"))).await {
+                notes::print(&begun);
+            }
+            crate::output::text(deployment)?;
+            return Ok(ExitCode::SUCCESS);
+        }
+        let followed = if had_nothing_to_do(&marathon, &answer).await { None } else { Some(deployment.as_str()) };
+        wait(&marathon, followed, self.limits, &mut interrupts, running, done).await
+    }
+
+    /// Waits until these apps and pods run, without changing them.
+    pub(crate) async fn until_running(&self, running: &[String]) -> Result<ExitCode> {
+        let mut interrupts = Interrupts::listen()?;
+        let marathon = self.marathon.client()?;
+        if self.no_wait {
+            for deployment in running::deployments_of(&marathon, running).await? {
+                crate::output::text(&deployment)?;
+            }
+            return Ok(ExitCode::SUCCESS);
+        }
+        wait(&marathon, None, self.limits, &mut interrupts, running, "").await
+    }
+}
+
+/// A server before 0.6 says so by not knowing the deployment that it has just begun.
+async fn had_nothing_to_do(marathon: &Marathon, answer: &Answer) -> bool {
+    let Some(id) = answer.deployment.as_ref().filter(|_| !answer.keeps_result) else { return false };
+    matches!(marathon.get(format!("deployments/{id}")).await, Err(Refusal::NotFound(_)))
+}
+
+/// Waits for a deployment, and until the apps and pods in `running` run. Then it prints `done`, unless that is empty.
+pub(crate) async fn wait(
+    marathon: &Marathon,
+    deployment: Option<&str>,
+    limits: Limits,
+    interrupts: &mut Interrupts,
+    running: &[String],
+    done: &str,
+) -> Result<ExitCode> {
+    let start = Instant::now();
+    let mut followed = deployment.map(str::to_owned);
+    let waiting = async {
+        // This comes first, because it outlasts a change of the leader and obeys the timeout.
+        if let Some(id) = deployment {
+            follow_within(marathon, id, limits, start).await?;
+        }
+        // An earlier attempt of the same command may have left its deployment behind.
+        for id in running::deployments_of(marathon, running).await? {
+            followed = Some(id.clone());
+            follow_within(marathon, &id, limits, start).await?;
+        }
+        followed = None;
+        running::check(marathon, running).await
+    };
+    let waiting = async {
+        let waited = waiting.await;
+        running::print_warnings(marathon, running).await;
+        waited
+    };
+    tokio::select! {
+        waited = Box::pin(waiting) => waited?,
+        () = interrupts.next() => {
+            eprintln!("proffer: {}", followed.as_deref().map_or_else(|| "interrupted".to_owned(), continues));
+            return Ok(ExitCode::from(INTERRUPTED));
+        }
+    }
+    if !done.is_empty() {
+        eprintln!("{done}");
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// What a user can do about a deployment that the command no longer waits for.
+fn continues(deployment: &str) -> String {
+    format!(
+        "deployment {deployment} continues; `proffer deployment wait {deployment}` waits for it again, `proffer \
+         deployment rollback {deployment}` reverts it"
+    )
+}
+
+/// Why a listed deployment no longer tries one of its releases.
+pub(super) fn failure(deployment: &Value) -> Option<String> {
+    DeploymentStatus::deserialize(deployment).ok()?.progress.iter().find_map(Part::failure)
+}
+
+/// A deployment for people: how far each app is, or what became of all.
+pub(crate) fn describe(deployment: &Value) -> Result<String> {
+    let look = DeploymentStatus::deserialize(deployment)?;
+    let id = deployment["id"].as_str().unwrap_or_default();
+    let mut text = match look.state {
+        State::Succeeded => format!("deployment {id} is done"),
+        State::Failed => {
+            let next = look.rolled_back_by.map(|next| format!("; deployment {next} reverts its changes"));
+            format!("deployment {id} failed: {}{}", look.reason, next.unwrap_or_default())
+        }
+        State::Running => {
+            let mut text =
+                format!("deployment {id}, step {} of {}", deployment["currentStep"], deployment["totalSteps"]);
+            look.progress.iter().for_each(|part| text.push_str(&format!("\n  {}", part.in_full())));
+            text
+        }
+    };
+    for note in &look.notes {
+        text.push_str(&format!("\nnote: {note}"));
+    }
+    Ok(text)
+}
+
+/// Shows how far a deployment is until it is over; an error if it did not come to its end.
+pub async fn follow(marathon: &Marathon, deployment: &str) -> Result<()> {
+    follow_within(marathon, deployment, Limits::default(), Instant::now()).await
+}
+
+async fn follow_within(marathon: &Marathon, deployment: &str, limits: Limits, start: Instant) -> Result<()> {
+    let mut shown = ProgressDisplay::new();
+    let mut id = deployment.to_owned();
+    let following = Box::pin(poll(marathon, &mut id, &mut shown, limits, OUTAGE_TIMEOUT));
+    let Some(limit) = limits.timeout else { return following.await };
+    if let Ok(followed) = timeout(limit.saturating_sub(start.elapsed()), following).await {
+        return followed;
+    }
+    shown.explain();
+    bail!("timed out after {}; {}", humantime::format_duration(limit), continues(&id))
+}
+
+/// `id` becomes that of the rollback, if one follows.
+async fn poll(
+    marathon: &Marathon,
+    id: &mut String,
+    shown: &mut ProgressDisplay,
+    limits: Limits,
+    outage_timeout: Duration,
+) -> Result<()> {
+    let mut failure: Option<String> = None;
+    let mut away_since: Option<Instant> = None;
+    loop {
+        let look = match marathon.get(format!("deployments/{id}")).await {
+            Ok(body) => {
+                notes::unprinted(&body).iter().for_each(|line| shown.line(line));
+                DeploymentStatus::deserialize(body)?
+            }
+            Err(Refusal::NotFound(_)) => bail!("the result of deployment {id} is no longer known"),
+            Err(error) if error.is_passing() => {
+                let now = Instant::now();
+                if now - *away_since.get_or_insert(now) >= outage_timeout {
+                    // The cause decides the exit code.
+                    let gave_up = format!("{}; gave up after {}", continues(id), span(outage_timeout));
+                    return Err(anyhow::Error::from(error).context(gave_up));
+                }
+                match &error {
+                    Refusal::Other { status: 429, message } => shown.say(message),
+                    _ => shown.say("lost the connection to marathon-lite; reconnecting"),
+                }
+                sleep(POLL).await;
+                continue;
+            }
+            Err(error) => return Err(error.into()),
+        };
+        away_since = None;
+        match (look.state, &failure) {
+            (State::Running, _) => {
+                shown.show(&look.progress);
+                if let Some(why) = look.progress.iter().find_map(Part::failure) {
+                    bail!("{why}; apply a corrected definition, or run `proffer deployment rollback {id}`");
+                }
+                if !limits.ignore_crash_loop
+                    && let Some(crash_loop) = look.progress.iter().find_map(|part| part.crash_loop.as_ref())
+                {
+                    bail!("{crash_loop}; {}, and a corrected definition replaces it", continues(id));
+                }
+            }
+            (State::Succeeded, None) => return Ok(()),
+            (State::Succeeded, Some(why)) if look.notes.is_empty() => bail!("{why}; its changes were rolled back"),
+            (State::Succeeded, Some(why)) => bail!("{why}; its changes were rolled back, except as the warnings say"),
+            (State::Failed, Some(why)) => bail!("{why}; the rollback failed too: {}", look.reason),
+            (State::Failed, None) => {
+                shown.explain();
+                let why = format!("deployment {id} failed: {}", look.reason);
+                let Some(rollback) = look.rolled_back_by else { bail!(why) };
+                shown.say(&format!("{why}; rolling back its changes"));
+                *id = rollback;
+                failure = Some(why);
+            }
+        }
+        sleep(POLL).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use axum::{Json, Router, http::StatusCode};
+    use serde_json::json;
+    use std::sync::{Arc, Mutex};
+
+    /// Follows a deployment whose server answers with these states in turn. For `away`, it answers with 503.
+    async fn follow_states(states: &'static [&'static str]) -> Result<()> {
+        let states = Arc::new(Mutex::new(states.iter()));
+        let answer = move || {
+            std::future::ready(match *states.lock().unwrap().next().unwrap() {
+                "away" => (StatusCode::SERVICE_UNAVAILABLE, Json(json!({"message": "no leader"}))),
+                "unknown" => (StatusCode::NOT_FOUND, Json(json!({"message": "no such deployment"}))),
+                state => (StatusCode::OK, Json(json!({"state": state}))),
+            })
+        };
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+        let marathon = Marathon::at(&format!("http://{}", listener.local_addr()?))?;
+        let router = Router::new().route("/v2/deployments/d", axum::routing::get(answer));
+        tokio::spawn(async move { axum::serve(listener, router).await });
+        let limits = Limits { timeout: None, ignore_crash_loop: true };
+        // With this timeout, an outage ends the wait at its second failure.
+        Box::pin(poll(&marathon, &mut "d".to_owned(), &mut ProgressDisplay::new(), limits, POLL)).await
+    }
+
+    #[tokio::test]
+    async fn a_deployment_without_a_result_has_not_succeeded() {
+        let why = follow_states(&["unknown"]).await.unwrap_err();
+        assert_eq!(why.to_string(), "the result of deployment d is no longer known");
+    }
+
+    #[tokio::test]
+    async fn each_outage_has_the_whole_timeout_and_a_longer_one_fails_with_its_cause() {
+        follow_states(&["running", "away", "running", "away", "running", "away", "succeeded"]).await.unwrap();
+        let why = follow_states(&["running", "away", "away", "succeeded"]).await.unwrap_err();
+        assert!(why.to_string().starts_with("deployment d continues"), "{why}");
+        assert!(why.downcast_ref::<Refusal>().is_some_and(|cause| cause.to_string().contains("no leader")), "{why:#}");
+    }
+}
