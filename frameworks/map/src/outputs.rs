@@ -1,5 +1,6 @@
 //! Fetches the outputs that did not come with their task's last update.
 
+use proffer_client::outage::Outage;
 use proffer_framework::{
     Handle, MasterAddress, TaskOutput,
     operator::{FileWanted, Operator, OperatorError},
@@ -125,27 +126,30 @@ async fn read_both(
 }
 
 /// The failures of one file's fetch.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Outages {
-    /// When the present outage began.
-    since: Option<Instant>,
+    current: Outage,
     breaks: u32,
 }
 
 impl Outages {
+    const fn new() -> Self {
+        Self { current: Outage::up_to(FETCH_TIMEOUT), breaks: 0 }
+    }
+
     /// Notes a failed read. One that has received data begins a new outage.
     fn allow_retry(&mut self, has_received: bool, now: Instant) -> bool {
         if has_received {
-            self.since = None;
-            self.breaks = self.breaks + 1;
+            self.current.end();
+            self.breaks += 1;
         }
-        now - *self.since.get_or_insert(now) < FETCH_TIMEOUT && self.breaks <= BREAKS_MAX
+        self.current.allows_retry(now) && self.breaks <= BREAKS_MAX
     }
 }
 
 /// Reads a file, and retries while the agent or the master is unreachable.
 async fn read(operator: &mut Operator, wanted: &FileWanted) -> Result<Vec<u8>, FetchError> {
-    let mut outages = Outages::default();
+    let mut outages = Outages::new();
     let path = || wanted.path.clone();
     loop {
         let mut content = Vec::new();
@@ -181,7 +185,7 @@ mod tests {
 
     #[test]
     fn each_outage_of_a_fetch_has_the_whole_timeout() {
-        let mut outages = Outages::default();
+        let mut outages = Outages::new();
         let start = Instant::now();
         let failures = [(100, false), (159, false), (500, true), (559, false), (560, false)];
         let allowed = failures
@@ -191,7 +195,7 @@ mod tests {
 
     #[test]
     fn a_transfer_that_always_breaks_is_given_up() {
-        let mut outages = Outages::default();
+        let mut outages = Outages::new();
         let now = Instant::now();
         assert!((0..BREAKS_MAX).all(|_| outages.allow_retry(true, now)));
         assert!(!outages.allow_retry(true, now));

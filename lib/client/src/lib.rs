@@ -20,6 +20,7 @@ pub mod hosts;
 mod listeners;
 #[cfg(feature = "full")]
 pub mod local_socket;
+pub mod outage;
 pub mod own_address;
 pub mod passwords;
 pub mod printable;

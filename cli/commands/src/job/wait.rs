@@ -1,11 +1,12 @@
 //! `proffer job wait`.
 
 use super::target::find_job;
-use crate::interrupts::Interrupts;
+use crate::{interrupts::Interrupts, output};
 use anyhow::Result;
 use batch_commands::{BatchClient, BatchOption, with_reasons};
 use batch_core::{End, JobDetail, JobId};
 use clap::Args;
+use proffer_client::outage::Outage;
 use std::{process::ExitCode, time::Duration};
 use tokio::time::sleep;
 
@@ -36,20 +37,15 @@ pub(super) async fn until_over(client: &BatchClient, job: JobId) -> Result<ExitC
 async fn watch(client: &BatchClient, job: JobId) -> Result<ExitCode> {
     let mut interrupts = Interrupts::listen()?;
     let mut seen = false;
-    let mut away = false;
+    let mut outage = Outage::unlimited();
     loop {
         match client.get::<JobDetail>(&[&job.to_string()], &[("brief", "true".to_owned())]).await {
             Ok(detail) if detail.job.ended_ms.is_some() => return Ok(report(&detail)),
             Ok(_) => {
                 seen = true;
-                away = false;
+                outage.end();
             }
-            Err(error) if seen && error.is_passing() => {
-                if !away {
-                    eprintln!("proffer: lost the connection to the batch framework; reconnecting");
-                }
-                away = true;
-            }
+            Err(error) if seen && error.is_passing() => output::outage::report(&mut outage, "the batch framework"),
             Err(error) => return Err(error.into()),
         }
         let news = async {

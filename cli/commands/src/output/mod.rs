@@ -3,6 +3,7 @@
 //! Tables and text may contain users' words, so their control characters are made visible and their length is limited.
 
 pub mod destination;
+pub(crate) mod outage;
 pub(crate) mod polling;
 
 use comfy_table::{Cell, CellAlignment, Table, presets};

@@ -2,6 +2,7 @@
 
 use crate::output::{Listed, Output};
 use anyhow::Result;
+use proffer_client::outage::Outage;
 use serde_json::Value;
 use std::{process::ExitCode, time::Duration};
 use tokio::time::sleep;
@@ -27,24 +28,19 @@ pub(crate) async fn show<T: Listed, E: RetryableError>(
         return Ok(ExitCode::SUCCESS);
     }
     let mut shown = None;
-    let mut away = false;
+    let mut outage = Outage::unlimited();
     loop {
         match fetch().await {
             Ok(list) => {
-                away = false;
+                outage.end();
                 let now: Vec<Value> = list.iter().map(Listed::json).collect();
                 if shown.as_ref() != Some(&now) {
                     output.refresh(&list)?;
                     shown = Some(now);
                 }
             }
-            // Who has seen the list once waits for a server that is away.
-            Err(error) if shown.is_some() && error.is_passing() => {
-                if !away {
-                    eprintln!("proffer: lost the connection to {server}; reconnecting");
-                }
-                away = true;
-            }
+            // The first answer has shown that the address is right, so the command waits for the server.
+            Err(error) if shown.is_some() && error.is_passing() => super::outage::report(&mut outage, server),
             Err(error) => return Err(error.into()),
         }
         sleep(POLL).await;

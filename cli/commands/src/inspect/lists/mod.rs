@@ -13,6 +13,7 @@ use crate::{
 };
 use anyhow::Result;
 use clap::Args;
+use proffer_client::outage::Outage;
 use proffer_framework::operator::{Operator, OperatorError, v1};
 use std::{process::ExitCode, time::Duration};
 use tokio::time::{sleep, timeout};
@@ -48,24 +49,23 @@ pub(crate) async fn show<T: Listed>(
         return Ok(ExitCode::SUCCESS);
     }
     let mut seen = false;
-    let mut away = false;
+    let mut outage = Outage::unlimited();
     loop {
         let mut shown = false;
         let watched = watch(&mut operator, kind, &fetch, &output, &mut shown).await;
         seen |= shown;
-        away &= !shown;
+        if shown {
+            outage.end();
+        }
         let loss = match watched {
             Ok(StreamEnd::TooSlow) => None,
             Ok(StreamEnd::MasterLost) => Some(String::new()),
-            // Who has seen the list once waits for a master that is away.
+            // The first answer has shown that the address is right, so the command waits for the master.
             Err(error) if seen && is_passing(&error) => Some(format!(" ({})", proffer_client::exit::chain(&*error))),
             Err(error) => return Err(error),
         };
         if let Some(cause) = loss {
-            if !away {
-                eprintln!("proffer: lost the connection to the master{cause}; reconnecting");
-            }
-            away = true;
+            crate::output::outage::report(&mut outage, &format!("the master{cause}"));
         }
         // This loop waits for the master itself, and says so.
         operator = Operator::of(options.master.masters.to_vec());

@@ -11,6 +11,7 @@ use crate::{
 use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
 use proffer_client::exit::Usage;
+use proffer_client::outage::Outage;
 use proffer_framework::operator::{Operator, v1};
 use proto_types::subject::SubjectKind;
 use std::{
@@ -137,11 +138,11 @@ async fn keep_showing(
     mut operator: Operator,
 ) -> Result<ExitCode> {
     let mut shown = String::new();
-    let mut is_away = false;
+    let mut outage = Outage::unlimited();
     loop {
         let screen = || [table.text()].into_iter().chain(table.remark()).collect::<Vec<_>>().join("\n");
         let text = if options.json { table.json().to_string() } else { screen() };
-        if text != shown && !is_away {
+        if text != shown && !outage.is_ongoing() {
             if options.json { output::raw(&text) } else { output::redraw(&text) }?;
             shown = text;
         }
@@ -149,12 +150,10 @@ async fn keep_showing(
         match usage::fetch(&mut operator, request).await {
             Ok(records) => {
                 table.fill(records.context(EARLIER_RELEASE)?, &mut operator).await;
-                is_away = false;
+                outage.end();
             }
             Err(error) if error.is_passing() => {
-                if !std::mem::replace(&mut is_away, true) {
-                    eprintln!("proffer: lost the connection to the master ({error}); reconnecting");
-                }
+                output::outage::report(&mut outage, &format!("the master ({error})"));
                 shown = String::new();
                 operator = options.master.operator();
             }

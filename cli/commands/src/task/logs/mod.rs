@@ -1,8 +1,8 @@
 //! `proffer logs`.
 
 mod instances;
-mod outage;
 pub(crate) mod reader;
+mod retries;
 
 use crate::{
     lookup::{
@@ -13,11 +13,11 @@ use crate::{
 };
 use anyhow::Result;
 use clap::Args;
-use outage::Outage;
 use proffer_client::{datetime, printable};
 use proffer_framework::operator::{FileWanted, Operator, OperatorError};
 use proto_types::reported_output::STDOUT_LINES;
 use reader::{KEEP_MORE, Lines, ReadError, Reader, Screen};
+use retries::Retries;
 use std::{
     process::ExitCode,
     time::{Duration, Instant},
@@ -123,11 +123,11 @@ async fn read(
     let Output { stderr, follow, .. } = output;
     let path = output.path();
     let mut begun = reader.has_begun();
-    let mut outage = Outage::default();
+    let mut retries = Retries::new();
     let mut count = 0;
     loop {
         let show = |bytes: &[u8], missing: u64| {
-            outage.end();
+            retries.end();
             if missing > 0 && begun {
                 eprintln!("proffer: {missing} bytes are missing here: they were removed before they could be read");
             } else if missing > 0 {
@@ -140,7 +140,7 @@ async fn read(
         match reader.read(operator, follow, show).await {
             Ok(()) => break,
             Err(ReadError::Show(error)) => return Err(error.into()),
-            Err(ReadError::Read(error)) if follow && outage.may_pass(&error, reader.open_for(), Instant::now()) => {}
+            Err(ReadError::Read(error)) if follow && retries.may_pass(&error, reader.open_for(), Instant::now()) => {}
             Err(ReadError::Read(error)) if !reader.has_begun() => {
                 let text = stored(operator, place, stderr, error).await?;
                 lines.write(text.as_bytes())?;

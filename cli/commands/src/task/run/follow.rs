@@ -1,7 +1,8 @@
 //! Prints the output of a task of `proffer run` while it runs.
 
 use crate::task::logs::reader::{KEEP_MORE, Lines, ReadError, Reader, Screen, Sink};
-use proffer_framework::operator::{FileWanted, Operator, OperatorError};
+use proffer_client::outage::Outage;
+use proffer_framework::operator::{FileWanted, Operator};
 use std::{
     io,
     time::{Duration, Instant},
@@ -10,9 +11,9 @@ use tokio::{sync::watch, time::sleep};
 
 /// How long it takes until a file that is not there yet is looked for again.
 const RETRY: Duration = Duration::from_millis(50);
-/// How long it is tried after the task is over, while the agent or the master may come back, and while it may only be
-/// that the file is not there yet.
+/// How long the agent or the master may be away after the task has ended.
 const TIMEOUT: Duration = Duration::from_secs(30);
+/// How long the file may be missing after the task has ended.
 const MISSING_FILE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How far a task is.
@@ -54,12 +55,12 @@ impl Follower {
             offset: 0,
         });
         let mut lines = Lines::new(Screen::with_colours(self.sink), self.prefix.clone());
-        let mut over_since = None;
+        let mut server_outage = Outage::up_to(TIMEOUT);
+        let mut missing_file = Outage::up_to(MISSING_FILE_TIMEOUT);
         let mut complete = true;
         loop {
             // What is written before the task is over is seen by whoever begins to read after.
             let Progress { ran, over } = *self.progress.borrow();
-            let waited = if over { over_since.get_or_insert_with(Instant::now).elapsed() } else { Duration::ZERO };
             let show = |bytes: &[u8], missing: u64| {
                 if missing > 0 {
                     eprintln!(
@@ -74,12 +75,15 @@ impl Follower {
                 Ok(()) if over => break,
                 Ok(()) => {}
                 Err(ReadError::Show(error)) => return Err(error),
-                Err(ReadError::Read(error)) if waited > retry_limit(&error) => {
-                    if ran {
-                        eprintln!("proffer: {}: the rest of its {path} is missing: {error}", self.task);
-                        complete = false;
+                Err(ReadError::Read(error)) if over => {
+                    let outage = if error.is_passing() { &mut server_outage } else { &mut missing_file };
+                    if !outage.allows_retry(Instant::now()) {
+                        if ran {
+                            eprintln!("proffer: {}: the rest of its {path} is missing: {error}", self.task);
+                            complete = false;
+                        }
+                        break;
                     }
-                    break;
                 }
                 Err(ReadError::Read(_)) => {}
             }
@@ -91,9 +95,4 @@ impl Follower {
         lines.end()?;
         Ok(complete && reader.missing() == 0)
     }
-}
-
-/// How long a file may be unreadable after its task is over.
-fn retry_limit(error: &OperatorError) -> Duration {
-    if error.is_passing() { TIMEOUT } else { MISSING_FILE_TIMEOUT }
 }

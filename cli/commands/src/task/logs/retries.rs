@@ -1,6 +1,7 @@
 //! Decides whether a followed output is tried again. An agent or a master that restarts comes back, but an unreadable
 //! file stays so.
 
+use proffer_client::outage::Outage;
 use proffer_framework::operator::OperatorError;
 use std::{
     mem,
@@ -13,18 +14,22 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// A stream that lasts this long has worked, even if its task was silent. An unreadable file fails sooner.
 const WORKING_AFTER: Duration = Duration::from_secs(15);
 
-#[derive(Debug, Default)]
-pub(super) struct Outage {
-    since: Option<Instant>,
+#[derive(Debug)]
+pub(super) struct Retries {
+    outage: Outage,
     is_of_master: bool,
     has_worked: bool,
     was_open: bool,
 }
 
-impl Outage {
+impl Retries {
+    pub(super) const fn new() -> Self {
+        Self { outage: Outage::up_to(TIMEOUT), is_of_master: false, has_worked: false, was_open: false }
+    }
+
     /// Notes that the stream works.
     pub(super) fn end(&mut self) {
-        self.since = None;
+        self.outage.end();
         self.has_worked = true;
     }
 
@@ -46,9 +51,9 @@ impl Outage {
         // An agent can only return after the master has, so each gets the whole time.
         let is_of_master = matches!(error, OperatorError::Unreachable { .. } | OperatorError::NoLeader { .. });
         if mem::replace(&mut self.is_of_master, is_of_master) != is_of_master {
-            self.since = None;
+            self.outage.end();
         }
-        now.duration_since(*self.since.get_or_insert(now)) <= TIMEOUT
+        self.outage.allows_retry(now)
     }
 }
 
@@ -65,7 +70,7 @@ mod tests {
     #[test]
     fn a_silent_stream_is_tried_again_unless_it_never_opens_or_fails_twice() {
         let answers = |ages: &[Duration]| {
-            let mut outage = Outage::default();
+            let mut outage = Retries::new();
             ages.iter().map(|age| outage.may_pass(&failed(), *age, Instant::now())).collect::<Vec<_>>()
         };
         assert_eq!(answers(&[Duration::ZERO]), [false]);
@@ -75,12 +80,12 @@ mod tests {
 
     #[test]
     fn the_time_without_a_master_does_not_count_against_the_agent() {
-        let mut outage = Outage::default();
+        let mut outage = Retries::new();
         let mut now = Instant::now();
         outage.end();
         for error in [OperatorError::NoLeader { master: String::new() }, failed()] {
             assert!(outage.may_pass(&error, Duration::ZERO, now));
-            now += TIMEOUT;
+            now += TIMEOUT - BRIEF;
             assert!(outage.may_pass(&error, Duration::ZERO, now));
         }
         assert!(!outage.may_pass(&failed(), Duration::ZERO, now + BRIEF));
