@@ -8,7 +8,10 @@ use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
 use framework_durable::backup;
 use proffer_client::framework_api::Unanswered;
-use proffer_framework::operator::{Operator, v1};
+use proffer_framework::{
+    Refusal,
+    operator::{Operator, OperatorError, v1},
+};
 use proffer_proto::{
     convert::status::is_unknown_call,
     storage::v1::{AccountingBackup, FrameworkBackup, backup_record::Content},
@@ -49,7 +52,10 @@ pub async fn create(
 ) -> Result<(NamedTempFile, Vec<String>)> {
     let unwritten = || format!("cannot write {}", path.display());
     let found = frameworks::find(&mut operator).await;
-    if found.as_ref().is_err_and(|error| format!("{error:#}").contains("lacks the permission")) {
+    if found
+        .as_ref()
+        .is_err_and(|error| matches!(error.downcast_ref(), Some(OperatorError::Refused(Refusal::Unauthorized(_)))))
+    {
         // The list only needs `view`. This refusal names what a backup needs.
         Box::pin(copy_master(&mut operator, &mut Writer::new(std::io::sink(), false)?)).await?;
     }

@@ -3,7 +3,10 @@
 use super::call;
 use anyhow::anyhow;
 use clap::ArgMatches;
-use proffer_framework::operator::{Operator, v1};
+use proffer_framework::{
+    Refusal,
+    operator::{Operator, OperatorError, v1},
+};
 
 /// The commands with subcommands that act on objects.
 const GROUPS: [&str; 7] = ["agent", "app", "deployment", "group", "job", "maintenance", "pod"];
@@ -37,8 +40,8 @@ pub(crate) async fn missing(operator: &mut Operator, kind: &str, name: &str, mes
     let purpose = proffer_client::purpose::own().unwrap_or_default().to_owned();
     let request = v1::ExplainMissingRequest { kind: kind.to_owned(), name: name.to_owned(), purpose };
     match call!(operator, explain_missing, request) {
-        // A master of an earlier release does not know the call.
-        Err(refusal) if refusal.to_string().contains("that you may see") => refusal.into(),
+        Err(refusal @ OperatorError::Refused(Refusal::Unauthorized(_))) => refusal.into(),
+        // The caller would see the object, or a master of an earlier release does not know the call.
         _ => anyhow!(message),
     }
 }
