@@ -28,6 +28,7 @@ lint_rust() {
     local status=0
     cargo fmt --all --check || status=1
     cargo clippy --locked --workspace --features e2e/past-releases --all-targets --keep-going --quiet -- -D warnings || status=1
+    cargo clippy --locked --package proffer --no-default-features --quiet -- -D warnings || status=1
     return $status
 }
 

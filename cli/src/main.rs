@@ -1,15 +1,19 @@
-//! `proffer`: every role and every client command in one binary.
+//! `proffer`: every role and every client command in one binary. Without the feature `servers`, it has only the client.
 //!
 //! Standard output is data, standard error is for people. A command ends with 0 when all is well, with 1 when what was
 //! asked for failed, with 2 when it was asked for wrongly, and `run` with its task's own exit code. An agent ends with 3 when
 //! an operator has given it up.
 
+#[cfg(feature = "servers")]
 mod allocator;
 mod arguments;
 mod failure;
 mod generate;
+#[cfg(feature = "servers")]
 mod servers;
 mod settings_check;
+#[cfg(any(test, not(feature = "servers")))]
+mod without_servers;
 
 use arguments::{Cli, Command};
 use clap::FromArgMatches;
@@ -23,6 +27,11 @@ fn main() -> ExitCode {
     if let Some(code) = batch_commands::run_as_called(&arguments) {
         return code;
     }
+    #[cfg(not(feature = "servers"))]
+    if let Some(error) = without_servers::refuse(&arguments) {
+        return proffer_client::exit::usage(&error);
+    }
+    #[cfg(feature = "servers")]
     if let Some(code) = servers::run_in_task(&arguments) {
         return code;
     }
@@ -55,6 +64,7 @@ fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => return failure::of_arguments(&error),
     };
+    #[cfg(feature = "servers")]
     if let Command::Server(server) = &cli.command
         && let Some(code) = server.run_without_runtime()
     {
@@ -83,6 +93,7 @@ fn run_to_end(cli: Cli, check: Option<SettingsCheck>) -> anyhow::Result<ExitCode
 fn threads(command: &Command) -> Threads {
     match command {
         Command::Client(client) => client.threads(),
+        #[cfg(feature = "servers")]
         Command::Server(server) => server.threads(),
         _ => Threads::One,
     }
@@ -91,7 +102,10 @@ fn threads(command: &Command) -> Threads {
 async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
     match command {
         Command::Client(client) => cli_commands::run(client).await,
+        #[cfg(feature = "servers")]
         Command::Server(server) => servers::run(server).await,
+        #[cfg(not(feature = "servers"))]
+        Command::WithoutServer(command) => without_servers::run(command).await,
         Command::LoginNode(Lazy(options)) => security::login_node::run(options).await,
         Command::Completions(Lazy(options)) => generate::completions::run(&options),
         Command::Version => {

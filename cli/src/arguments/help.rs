@@ -21,6 +21,11 @@ const FOOTER: &str = "`proffer help COMMAND` shows a command's flags and example
 const EXAMPLES: &str = include_str!("examples.txt");
 const EXAMPLES_MAX: usize = 3;
 
+/// The place of a command in the help. Commands without a heading come last.
+pub(crate) fn position(command: &str) -> usize {
+    HEADINGS.iter().flat_map(|(_, names)| names.split(' ')).position(|name| name == command).unwrap_or(usize::MAX)
+}
+
 pub(super) fn add_to(root: Command) -> Command {
     let template = template(&root);
     // Every start of the program does this, so the text is split only once.
@@ -40,6 +45,8 @@ fn template(root: &Command) -> StyledStr {
         }
     }
     let _ = write!(text, "\n{heading}Options:{heading:#}\n{{options}}\n\n{FOOTER}");
+    #[cfg(not(feature = "servers"))]
+    let _ = write!(text, "\n{}", crate::without_servers::FOOTER);
     text
 }
 
@@ -61,7 +68,7 @@ fn with_examples(command: Command, parent: &str, all: &[&str]) -> Command {
     command.after_help(short).mut_subcommands(|child| with_examples(child, &name, all))
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "servers"))]
 mod tests {
     use super::*;
     use crate::arguments::command;

@@ -2,9 +2,11 @@
 
 mod help;
 
+pub(crate) use help::position;
+
 use crate::{
     generate::{self, completions},
-    servers, settings_check,
+    settings_check,
 };
 use clap::{CommandFactory, Parser, Subcommand};
 use cli_commands::{Lazy, lazy, security::login_node};
@@ -22,8 +24,12 @@ pub(crate) struct Cli {
 pub(crate) enum Command {
     #[command(flatten)]
     Client(cli_commands::Command),
+    #[cfg(feature = "servers")]
     #[command(flatten)]
-    Server(servers::Command),
+    Server(crate::servers::Command),
+    #[cfg(not(feature = "servers"))]
+    #[command(flatten)]
+    WithoutServer(crate::without_servers::Command),
     /// Let the Unix users of this machine act as themselves, without `proffer login`.
     LoginNode(Lazy<login_node::Options>),
     /// The same as `--version`.
@@ -37,14 +43,22 @@ pub(crate) enum Command {
 }
 
 /// The roles, and the prefixes of their variables.
-pub(crate) const ROLES: [(&str, &str); 9] = [
+pub(crate) const ROLES: &[(&str, &str)] = &[
+    #[cfg(feature = "servers")]
     ("control", "PROFFER_CONTROL"),
+    #[cfg(feature = "servers")]
     ("master", "PROFFER_MASTER"),
+    #[cfg(feature = "servers")]
     ("agent", "PROFFER_AGENT"),
+    #[cfg(feature = "servers")]
     ("marathon", "PROFFER_MARATHON"),
+    #[cfg(feature = "servers")]
     ("batch", "PROFFER_BATCH"),
+    #[cfg(feature = "servers")]
     ("docker", "PROFFER_DOCKER"),
+    #[cfg(feature = "servers")]
     ("haproxy-gen", "PROFFER_HAPROXY"),
+    #[cfg(feature = "servers")]
     ("dns", "PROFFER_DNS"),
     ("login-node", "PROFFER_LOGIN_NODE"),
 ];
@@ -52,7 +66,7 @@ pub(crate) const ROLES: [(&str, &str); 9] = [
 /// The whole command line. Every option of a role can be set by a variable too.
 pub(crate) fn command() -> clap::Command {
     let mut command = help::add_to(with_ls(Cli::command()));
-    for (role, prefix) in ROLES {
+    for &(role, prefix) in ROLES {
         command = command.mut_subcommand(role, settings_check::add_flag);
         command = proffer_process::configuration::with_variables(command, role, prefix);
     }
@@ -69,7 +83,7 @@ pub(crate) fn command_for(arguments: &[OsString]) -> clap::Command {
     lazy::only_named(arguments, command)
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "servers"))]
 mod tests {
     use super::*;
 

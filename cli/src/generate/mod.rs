@@ -6,7 +6,9 @@ mod man;
 mod page;
 mod protos;
 mod reference;
+#[cfg(feature = "servers")]
 pub(crate) mod zookeeper;
+#[cfg(feature = "servers")]
 mod zookeeper_tls;
 
 use crate::arguments::ROLES;
@@ -34,7 +36,7 @@ pub(crate) enum Action {
     /// Print a configuration file for a role, with every setting commented out.
     Config {
         /// The role that reads the file with --config.
-        #[arg(value_parser = PossibleValuesParser::new(ROLES.map(|(role, _)| role)))]
+        #[arg(value_parser = PossibleValuesParser::new(ROLES.iter().map(|(role, _)| *role)))]
         role: String,
     },
     /// Write the .proto files of the gRPC API, to generate clients in any language.
@@ -48,6 +50,7 @@ pub(crate) enum Action {
     /// Print all commands with their flags, defaults and variables as Markdown.
     Reference,
     /// Configure this machine as a ZooKeeper server, and print the command that starts the first master.
+    #[cfg(feature = "servers")]
     Zookeeper(zookeeper::Options),
 }
 
@@ -76,6 +79,7 @@ pub(crate) fn run(action: Action) -> Result<ExitCode> {
         }
         Action::Protos { directory, force } => print(&protos::write(&directory, force)?)?,
         Action::Reference => print(&reference::render(&pages))?,
+        #[cfg(feature = "servers")]
         Action::Zookeeper(options) => zookeeper::run(&options)?,
     }
     Ok(ExitCode::SUCCESS)

@@ -49,7 +49,11 @@ impl Page {
 
     fn collect(command: &Command, name: &str, pages: &mut Vec<Self>) {
         let visible = command.get_subcommands().filter(|child| !child.is_hide_set() && child.get_name() != "help");
-        let children: Vec<_> = visible.map(|child| (format!("{name} {}", child.get_name()), child)).collect();
+        let mut children: Vec<_> = visible.map(|child| (format!("{name} {}", child.get_name()), child)).collect();
+        if pages.is_empty() {
+            // The root lists its commands in the order of its help.
+            children.sort_by_key(|(_, child)| arguments::position(child.get_name()));
+        }
         let usage = command.clone().render_usage().to_string();
         let mut flags: Vec<_> = command.get_arguments().filter(|argument| !argument.is_positional()).collect();
         flags.sort_by_key(|flag| flag.get_display_order());
