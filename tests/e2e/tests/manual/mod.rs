@@ -1,6 +1,7 @@
 //! The manual is true: its commands exist and work, its links and paths resolve, and its reference is up to date.
 
 mod commands;
+mod dependencies;
 mod generated;
 mod links;
 mod markdown;
