@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Builds all files of a release into target/packages: build.sh [--unchecked] [BINARY]
-# With BINARY, it packages that binary instead of compiling one.
+# Builds all files of a release into target/packages: build.sh [--unchecked] [BINARY [CLIENT]]
+# With BINARY, it packages that binary instead of compiling one. CLIENT is the build without servers, whose files are
+# left out if only BINARY is given.
 # --unchecked accepts a binary that is not portable and compresses it less, to test the packages with a development build.
 set -euo pipefail
 umask 022
@@ -11,9 +12,13 @@ if [ "${1:-}" = --unchecked ]; then
     shift
 fi
 binary=${1:+$(realpath -e "$1")}
+client=${2:+$(realpath -e "$2")}
 cd "$(dirname "$0")/.."
 
-[ -n "$binary" ] || binary=$(packaging/compile.sh)
+if [ -z "$binary" ]; then
+    binary=$(packaging/compile.sh)
+    client=$(packaging/compile.sh --client)
+fi
 version=$("$binary" --version | cut -d ' ' -f 2)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -21,14 +26,20 @@ name=proffer-$version-x86_64-linux
 prefix=$work/$name
 dist=$work/dist
 
-mkdir -p "$prefix/bin" "$dist"
-install -m 755 --strip "$binary" "$prefix/bin/proffer"
-$unchecked || packaging/check-portable.sh "$prefix/bin/proffer"
-packaging/manuals.sh "$prefix/bin/proffer" "$prefix/share"
+# Writes a binary and its archive: package BINARY NAME [--client]
+package() {
+    local prefix=$work/$2
+    install -D -m 755 --strip "$1" "$prefix/bin/proffer"
+    $unchecked || packaging/check-portable.sh "$prefix/bin/proffer"
+    packaging/manuals.sh "$prefix/bin/proffer" "$prefix/share" "${@:3}"
+    cp "$prefix/bin/proffer" "$dist/$2"
+    packaging/archive.sh "$prefix" "$dist/$2.tar.gz" "${@:3}"
+}
 
-cp "$prefix/bin/proffer" "$dist/$name"
+mkdir "$dist"
+package "$binary" "$name"
+[ -z "$client" ] || package "$client" "$name-client" --client
 cat LICENSE "$prefix/share/doc/proffer/third-party-licenses.txt" >"$dist/proffer-$version-licenses.txt"
-packaging/archive.sh "$prefix" "$dist/$name.tar.gz"
 packaging/debian/build.sh "$prefix" "$version" "$dist/proffer_${version}_amd64.deb"
 if docker version >/dev/null 2>&1; then
     packaging/image/build.sh "$prefix" "$version" "$dist/proffer-$version-image.tar.gz"

@@ -1,14 +1,21 @@
 #!/usr/bin/env bash
-# Compiles the binary for glibc 2.17 and prints its path. Zig provides the linker and the symbols of that glibc.
-# Needs Rust, and Python with venv.
+# Compiles the binary for glibc 2.17 and prints its path: compile.sh [--client]
+# Zig provides the linker and the symbols of that glibc. Needs Rust, and Python with venv.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 target=x86_64-unknown-linux-gnu
 built=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 tools=$built/zig
+features=()
+if [ "${1:-}" = --client ]; then
+    features=(--no-default-features)
+    # Both builds give their binary the same name.
+    built=$built/client
+fi
 
 [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
 "$tools/bin/pip" install --quiet --disable-pip-version-check ziglang==0.17.1 cargo-zigbuild==0.24.1 >&2
-PATH=$tools/bin:$PATH cargo zigbuild --locked --profile dist --target "$target.2.17" --target-dir "$built" -p proffer >&2
+PATH=$tools/bin:$PATH cargo zigbuild --locked --profile dist --target "$target.2.17" --target-dir "$built" \
+    -p proffer "${features[@]}" >&2
 echo "$built/$target/dist/proffer"

@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
-# Prints the licenses of the libraries that are linked into the binary. A text that several have is printed once.
+# Prints the licenses of the libraries that are linked into the binary: licenses.sh [--client]
+# A text that several have is printed once.
 set -euo pipefail
 export LC_ALL=C
 cd "$(dirname "$0")/.."
 sources=${CARGO_HOME:-$HOME/.cargo}/registry/src
+features=()
+[ "${1:-}" != --client ] || features=(--no-default-features)
 
 # The files with licenses and notices in these directories, also those of bundled code.
 texts_in() {
@@ -26,7 +29,7 @@ texts_of() {
 
 # Proffer's own crates have a path in parentheses.
 crates=$(cargo tree --quiet --locked --package proffer --edges normal,no-proc-macro --target x86_64-unknown-linux-gnu \
-    --prefix none --format '{p} {l}' | sed 's/ (\*)$//' | grep -v ' (/' | sort -u)
+    "${features[@]}" --prefix none --format '{p} {l}' | sed 's/ (\*)$//' | grep -v ' (/' | sort -u)
 
 echo "Proffer's binary contains these libraries, unchanged. Their source code is in Rust's"
 echo "package registry, under these names and versions. The license texts follow the list."

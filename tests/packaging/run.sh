@@ -6,6 +6,6 @@ set -euo pipefail
 here=$(dirname "$0")
 dist=${1:-$here/../../target/packages}
 "$here/../../packaging/check-portable.sh" "$dist"/proffer-*-linux
-for script in files lintian image glibc debian archive; do
+for script in files client lintian image glibc debian archive; do
     "$here/$script.sh" "$dist"
 done
