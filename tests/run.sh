@@ -162,8 +162,16 @@ run_main() {
     step "Python's tests" tests/python.sh newest -m "not slow"
 }
 
+# In the same directory, the build without servers would replace the full binary.
+build_client() {
+    cargo build --locked --package proffer --no-default-features --target-dir "$target/client"
+    export PROFFER_TEST_CLIENT=$target/client/debug/proffer
+}
+
 run_all() {
     prepare download
+    # With a filter, a test that needs the client builds it.
+    [ $# -gt 0 ] || build_client
     rust_tests all "$@"
     [ $# = 0 ] || return 0
     step "doc tests" doc_tests

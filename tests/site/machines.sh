@@ -73,7 +73,10 @@ choose_cpus() {
 
 run_container() {
     local machine=$SITE/$1 layers=../installed:../image/system options=()
-    ! is_workstation "$1" || layers=../image/workstation:$layers
+    if is_workstation "$1"; then
+        [ ! -d "$SITE/installed-client" ] || layers=../installed-client:../image/system
+        layers=../image/workstation:$layers
+    fi
     ! has_shared_home "$1" || options+=(--bind "$SITE/home:/home")
     enter_new_cgroups "$1"
     # The mounts vanish with the machine. With `nobarrier`, its syncs do not wait for the other users of the real disk.

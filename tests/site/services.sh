@@ -8,10 +8,18 @@ start() {
     mkdir "$SITE"/{home,names}
     install -d -m 700 -o 4101 -g 4100 "$SITE/home/ann"
     install -d -m 700 -o 4102 -g 4100 "$SITE/home/bob"
-    cp -r "$here/files" "$SITE/installed"
-    chmod -R a+rX "$SITE/installed"
     start_servers
-    install_package "$1"
+    install_package "$1" installed
+}
+
+# The laptop and the login node get this build instead of the package, once they are added.
+use_client() {
+    local prefix=$SITE/prefix archive=$SITE/client.tar.gz
+    mkdir -p "$prefix/bin"
+    strip -o "$prefix/bin/proffer" "${1:?give the binary of the client}"
+    PROFFER_COMPRESSION=1 "$here/../../packaging/archive.sh" "$prefix" "$archive" --client
+    install_package "$archive" installed-client
+    rm -r "$prefix" "$archive"
 }
 
 stop() {
@@ -55,9 +63,11 @@ build_package() {
     rm -r "$prefix"
 }
 
-# The package or the archive is installed once, into a layer below every machine's disk.
+# The package or the archive is installed once, into a layer below the machines' disks: install_package FILE LAYER
 install_package() {
-    local package=$SITE/installed/package install='dpkg --install /package'
+    local package=$SITE/$2/package install='dpkg --install /package'
+    cp -r "$here/files" "$SITE/$2"
+    chmod -R a+rX "$SITE/$2"
     case $1 in
     *.deb) cp "$1" "$package" ;;
     *.tar.gz)
@@ -70,7 +80,7 @@ install_package() {
     esac
     mkdir "$SITE"/{root,work}
     # With `volatile`, the unmount does not wait for all writes of the real machine.
-    unshare --mount --wd "$SITE" sh -ec 'mount -t overlay overlay -o volatile,lowerdir=image/system,upperdir=installed,workdir=work root
-        env -i PATH=/usr/sbin:/usr/bin chroot root sh -c "$1"' sh "$install" >/dev/null
+    unshare --mount --wd "$SITE" sh -ec 'mount -t overlay overlay -o volatile,lowerdir=image/system,upperdir=$2,workdir=work root
+        env -i PATH=/usr/sbin:/usr/bin chroot root sh -c "$1"' sh "$install" "$2" >/dev/null
     rm -r "$package" "${SITE:?}"/{root,work}
 }

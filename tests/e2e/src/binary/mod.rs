@@ -23,6 +23,9 @@ pub enum Profile {
 /// Names a binary that is built already, so that tests that are processes of their own need not each ask cargo.
 const BUILT: &str = "PROFFER_TEST_BINARY";
 
+/// The same for the build without servers.
+const BUILT_CLIENT: &str = "PROFFER_TEST_CLIENT";
+
 /// The path of the binary, built once per process of the caller; or the one that the environment names.
 pub fn proffer(profile: Profile) -> Result<PathBuf> {
     static DEV: OnceLock<PathBuf> = OnceLock::new();
@@ -56,7 +59,26 @@ pub fn sample(package: &str) -> Result<PathBuf> {
     }
 }
 
+/// The path of the build without servers.
+pub fn client() -> Result<PathBuf> {
+    if let Some(path) = std::env::var_os(BUILT_CLIENT) {
+        return Ok(PathBuf::from(path));
+    }
+    // In the same directory, it would replace the full binary.
+    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../target/client");
+    cargo_build("proffer", &["--package", "proffer", "--no-default-features", "--target-dir", directory])
+}
+
 fn build(package: &str, profile: Profile) -> Result<PathBuf> {
+    let program = match profile {
+        // With a test among the targets, the libraries get the same features as in `cargo test --workspace`.
+        Profile::Dev => cargo_build(package, &["--workspace", "--test", "arguments", "--bin", package])?,
+        Profile::Release => cargo_build(package, &["--release", "--package", package])?,
+    };
+    share(program, package)
+}
+
+fn cargo_build(package: &str, selection: &[&str]) -> Result<PathBuf> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
     command.args(["build", "--locked", "--quiet", "--message-format", "json-render-diagnostics"]);
@@ -66,11 +88,7 @@ fn build(package: &str, profile: Profile) -> Result<PathBuf> {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_of_package)) {
         command.env_remove(name);
     }
-    match profile {
-        // With a test among the targets, the libraries get the same features as in `cargo test --workspace`.
-        Profile::Dev => command.args(["--workspace", "--test", "arguments", "--bin", package]),
-        Profile::Release => command.args(["--release", "--package", package]),
-    };
+    command.args(selection);
     let output = command.output().context("start cargo")?;
     if !output.status.success() {
         bail!("cargo build of {package} failed: {}", output.status);
@@ -82,7 +100,7 @@ fn build(package: &str, profile: Profile) -> Result<PathBuf> {
         .filter(|message| message["target"]["name"] == package)
         .filter_map(|message| message["executable"].as_str().map(PathBuf::from))
         .next_back();
-    share(executable.context("cargo named no executable")?, package)
+    executable.context("cargo named no executable")
 }
 
 /// Puts a program where the tasks of other Unix users can run it. The checkout may be closed to them.

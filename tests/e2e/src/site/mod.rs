@@ -7,7 +7,7 @@ pub use session::Session;
 pub use shell::Shell;
 
 use crate::{
-    binary::{Profile, proffer},
+    binary::{Profile, client, proffer},
     process::machine::Network,
 };
 use anyhow::{Result, ensure};
@@ -71,6 +71,11 @@ impl Site {
         let site = Self::start().await?;
         site.set_up(control_machines, agents).await?;
         Ok(site)
+    }
+
+    /// Gives the laptop and the login node the build without servers. They must not exist yet.
+    pub async fn use_client(&self) -> Result<()> {
+        self.run("site", &["use-client", &client()?.to_string_lossy()]).await
     }
 
     /// Sets up a cluster with default settings on an empty site.

@@ -1,4 +1,4 @@
-//! A reader on the laptop or the login node of a cluster of separate machines.
+//! A reader on the laptop or the login node of a cluster of separate machines. Both have only the client.
 
 use super::session::Target;
 use crate::manual::shell::Line;
@@ -32,7 +32,9 @@ pub(super) struct Workstation(Shell);
 
 impl Workstation {
     pub(super) async fn start(machine: &str) -> Result<Self> {
-        let site = Site::with_cluster(1).await?;
+        let site = Site::start().await?;
+        site.use_client().await?;
+        site.set_up(1, 2).await?;
         let token =
             site.shell("root", "control1").run("cat /var/lib/proffer/master/security/administrator.token").await?;
         let shell = site.shell("ann", machine);
