@@ -75,15 +75,24 @@ pub(crate) fn refuse(arguments: &[OsString]) -> Option<Usage> {
     )))
 }
 
-fn missing_command(words: &[&str]) -> Option<&'static str> {
+fn missing_command(words: &[&str]) -> Option<String> {
     let named = words.strip_prefix(&["help"]).unwrap_or(words);
     let is_named = |command: &&str| named.starts_with(&command.split(' ').collect::<Vec<_>>());
     if let Some(command) = MISSING.into_iter().find(is_named) {
-        return Some(command);
+        return Some(command.to_owned());
+    }
+    if let ["generate", "config", role] = named
+        && is_server(role)
+    {
+        return Some(named.join(" "));
     }
     let is_flag_of_server = |word: &&str| word.starts_with('-') && !["-h", "--help", "-V", "--version"].contains(word);
     let server = SERVERS_WITH_ACTIONS.into_iter().find(|server| words.first() == Some(server))?;
-    words.get(1).is_none_or(is_flag_of_server).then_some(server)
+    words.get(1).is_none_or(is_flag_of_server).then(|| server.to_owned())
+}
+
+fn is_server(command: &str) -> bool {
+    MISSING.contains(&command) || SERVERS_WITH_ACTIONS.contains(&command)
 }
 
 #[cfg(test)]
@@ -103,9 +112,11 @@ mod tests {
             ("help agent", None),
             ("docker connect", None),
             ("generate protos up", None),
+            ("generate config agent", Some("generate config agent")),
+            ("generate config login-node", None),
             ("run -- master", None),
         ] {
-            assert_eq!(missing_command(&line.split(' ').collect::<Vec<_>>()), missing, "{line}");
+            assert_eq!(missing_command(&line.split(' ').collect::<Vec<_>>()).as_deref(), missing, "{line}");
         }
     }
 
