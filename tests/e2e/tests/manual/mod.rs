@@ -10,6 +10,7 @@ mod openapi;
 mod paths;
 mod program;
 mod readme;
+mod refusals;
 mod sdk;
 mod shell;
 mod variables;
