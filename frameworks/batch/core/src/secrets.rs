@@ -69,23 +69,21 @@ impl SecretValues {
     }
 }
 
-impl Spec {
-    /// Checks that the user may put the job's files at their paths. The master only checks this framework's permissions.
-    pub(crate) fn require_file_paths(&self, identity: &Identity) -> Result<(), Forbidden> {
-        if self.docker.is_some() {
-            return Ok(());
-        }
-        let uris = self.secret_files.keys().map(|path| Uri::secret(path, &[])).collect();
-        let allowed = access::tasks::authorise_command(identity, &Command { uris, ..Command::default() });
-        allowed.map_err(|Forbidden(why)| Forbidden(format!("secret_files: {why}")))
+/// Checks that the user may put the job's files at their paths. The master only checks this framework's permissions.
+pub(crate) fn require_file_paths(spec: &Spec, identity: &Identity) -> Result<(), Forbidden> {
+    if spec.docker.is_some() {
+        return Ok(());
     }
+    let uris = spec.secret_files.keys().map(|path| Uri::secret(path, &[])).collect();
+    let allowed = access::tasks::authorise_command(identity, &Command { uris, ..Command::default() });
+    allowed.map_err(|Forbidden(why)| Forbidden(format!("secret_files: {why}")))
 }
 
 impl Caller {
     /// Checks that the caller may use the secrets and configuration files that a job names, and put them at their paths.
     pub fn require_sources(&self, spec: &Spec) -> Result<(), Refused> {
         let Self::Checked(identity) = self else { return Ok(()) };
-        spec.require_file_paths(identity).map_err(|Forbidden(why)| Refused::Forbidden(why))?;
+        require_file_paths(spec, identity).map_err(|Forbidden(why)| Refused::Forbidden(why))?;
         spec.sources().try_for_each(|source| {
             let allowed = identity.require(&Permission::Deploy(source.path().to_owned()));
             allowed.map_err(|Forbidden(why)| Refused::Forbidden(format!("you may not use {source}: {why}")))

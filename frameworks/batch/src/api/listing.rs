@@ -8,8 +8,10 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
-use batch_core::listing::Selection;
-use batch_core::{Caller, Job, View, listing::Listing};
+use batch_core::{
+    Caller, Job, View,
+    listing::{Listing, Selection, admits_job},
+};
 use framework_durable::now;
 use history::ArchiveFilter;
 use std::{sync::Arc, time::Duration};
@@ -80,7 +82,7 @@ async fn with_matches(
     let numbers = term.archive.search(&view, filter).await?;
     let mut all = View::clone(&view);
     let add = |job: Job| {
-        if selection.admits_job(&job, now_ms) {
+        if admits_job(selection, &job, now_ms) {
             all.add_archived(job);
         }
         let why = || {

@@ -1,7 +1,7 @@
 //! The caller of a request, and the authorisation of its commands.
 
 use super::permissions::Checked;
-use crate::{Batch, Command, Job, JobId, Refused, Spec, View};
+use crate::{Batch, Command, Job, JobId, Refused, Spec, View, commands::update::needs_operator};
 use access::{Identity, Permission};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -221,7 +221,7 @@ impl Batch {
         let Some((job, _)) = view.resolve(number) else { return caller.require_lists(view) };
         if let Command::Update { update, .. } = &*command
             && caller.controls(view, job)
-            && let Some(what) = update.needs_operator(job)
+            && let Some(what) = needs_operator(update, job)
         {
             caller.require_operator(view, what)?;
         }

@@ -1,7 +1,7 @@
 //! Checks stored jobs against the permissions that their users have now.
 
 use super::permissions::default_unix_user;
-use crate::{Batch, Job, JobId, Spec, View};
+use crate::{Batch, Job, JobId, Spec, View, secrets::require_file_paths};
 use access::{Forbidden, Identity, Owner, Permission};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -64,7 +64,7 @@ impl Job {
         if let Some(user) = self.spec.run_as.as_ref().filter(|_| self.submitter.is_some()) {
             identity.require(&Permission::RunAs(user.clone()))?;
         }
-        self.spec.require_file_paths(identity)?;
+        require_file_paths(&self.spec, identity)?;
         self.spec.sources().try_for_each(|source| identity.require(&Permission::Deploy(source.path().to_owned())))
     }
 }

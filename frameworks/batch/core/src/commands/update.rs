@@ -73,64 +73,63 @@ impl Update {
         let (hold, release) = if is_held { (Some(elements), None) } else { (None, Some(elements)) };
         Self { hold, release, ..Self::default() }
     }
+}
 
-    /// What it does that only operators may do.
-    pub(crate) fn needs_operator(&self, job: &Job) -> Option<&'static str> {
-        if self.suspended.is_some() {
-            return Some("suspend or resume a job");
-        }
-        (self.extends_running(job) && !job.has_waiting_elements()).then_some("raise the time limit of a running job")
+/// The part of an update that only operators may ask for.
+pub(crate) fn needs_operator(update: &Update, job: &Job) -> Option<&'static str> {
+    if update.suspended.is_some() {
+        return Some("suspend or resume a job");
     }
+    (extends_running(update, job) && !job.has_waiting_elements()).then_some("raise the time limit of a running job")
+}
 
-    /// Whether the new time limit is longer than that of a running element.
-    fn extends_running(&self, job: &Job) -> bool {
-        let Ok(Some(limit)) = self.time_limit(job) else { return false };
-        let is_shorter = |before: u64| limit.is_none_or(|limit| before < limit);
-        job.active().any(|element| element.time_limit_seconds(&job.spec).is_some_and(is_shorter))
-    }
+/// Whether the new time limit is longer than that of a running element.
+fn extends_running(update: &Update, job: &Job) -> bool {
+    let Ok(Some(limit)) = new_time_limit(update, job) else { return false };
+    let is_shorter = |before: u64| limit.is_none_or(|limit| before < limit);
+    job.active().any(|element| element.time_limit_seconds(&job.spec).is_some_and(is_shorter))
+}
 
-    /// The new time limit, if there is one. The inner None is unlimited.
-    #[expect(clippy::option_option, reason = "a limit may stay, change or go")]
-    fn time_limit(&self, job: &Job) -> Result<Option<Option<u64>>, Refused> {
-        let absolute = self.time_limit_seconds.map(|limit| (limit > 0).then_some(limit));
-        let Some(added) = self.add_seconds else { return Ok(absolute) };
-        let element = job.elements.get(&0).filter(|_| job.spec.array.is_none());
-        let present = element.map_or(job.spec.time_limit_seconds, |element| element.time_limit_seconds(&job.spec));
-        let before = absolute
-            .unwrap_or(present)
-            .ok_or_else(|| Refused::Conflict("There is no time limit to change".to_owned()))?;
-        let after = before.checked_add_signed(added).filter(|after| *after > 0);
-        let too_short = || Refused::Conflict(format!("The time limit is only {before} s"));
-        Ok(Some(Some(after.ok_or_else(too_short)?)))
-    }
+/// The new time limit, if there is one. The inner None is unlimited.
+#[expect(clippy::option_option, reason = "a limit may stay, change or go")]
+fn new_time_limit(update: &Update, job: &Job) -> Result<Option<Option<u64>>, Refused> {
+    let absolute = update.time_limit_seconds.map(|limit| (limit > 0).then_some(limit));
+    let Some(added) = update.add_seconds else { return Ok(absolute) };
+    let element = job.elements.get(&0).filter(|_| job.spec.array.is_none());
+    let present = element.map_or(job.spec.time_limit_seconds, |element| element.time_limit_seconds(&job.spec));
+    let before =
+        absolute.unwrap_or(present).ok_or_else(|| Refused::Conflict("There is no time limit to change".to_owned()))?;
+    let after = before.checked_add_signed(added).filter(|after| *after > 0);
+    let too_short = || Refused::Conflict(format!("The time limit is only {before} s"));
+    Ok(Some(Some(after.ok_or_else(too_short)?)))
+}
 
-    fn applied_to(mut self, job: &Job) -> Result<Spec, Refused> {
-        let mut spec = Spec::clone(&job.spec);
-        spec.time_limit_seconds = self.time_limit(job)?.unwrap_or(spec.time_limit_seconds);
-        self.resources.into_iter().for_each(|resources| resources.apply(&mut spec));
-        for (kind, name) in NAMES.into_iter().filter_map(|kind| self.labels.remove_entry(kind)) {
-            spec.set_name(&kind, name);
-        }
-        spec.slurm.iter_mut().for_each(|slurm| slurm.labels.retain(|_, text| !text.is_empty()));
-        spec.name = self.name.unwrap_or(spec.name);
-        spec.dependency = self.dependency.unwrap_or(spec.dependency);
-        spec.begin_ms = self.begin_ms.or(spec.begin_ms);
-        spec.requeue = self.requeue.unwrap_or(spec.requeue);
-        if let Some(at_once) = self.at_once {
-            let array = spec.array.as_mut().ok_or_else(|| invalid("at_once", "the job is not an array"))?;
-            array.at_once = NonZeroU32::new(at_once);
-        }
-        if !self.labels.is_empty() {
-            let slurm = spec
-                .slurm
-                .as_mut()
-                .ok_or_else(|| invalid("labels", "only jobs submitted with Slurm's commands have labels"))?;
-            slurm.labels.extend(self.labels);
-            slurm.labels.retain(|_, text| !text.is_empty());
-        }
-        spec.check()?;
-        Ok(spec)
+fn updated_spec(mut update: Update, job: &Job) -> Result<Spec, Refused> {
+    let mut spec = Spec::clone(&job.spec);
+    spec.time_limit_seconds = new_time_limit(&update, job)?.unwrap_or(spec.time_limit_seconds);
+    update.resources.into_iter().for_each(|resources| resources.apply(&mut spec));
+    for (kind, name) in NAMES.into_iter().filter_map(|kind| update.labels.remove_entry(kind)) {
+        spec.set_name(&kind, name);
     }
+    spec.slurm.iter_mut().for_each(|slurm| slurm.labels.retain(|_, text| !text.is_empty()));
+    spec.name = update.name.unwrap_or(spec.name);
+    spec.dependency = update.dependency.unwrap_or(spec.dependency);
+    spec.begin_ms = update.begin_ms.or(spec.begin_ms);
+    spec.requeue = update.requeue.unwrap_or(spec.requeue);
+    if let Some(at_once) = update.at_once {
+        let array = spec.array.as_mut().ok_or_else(|| invalid("at_once", "the job is not an array"))?;
+        array.at_once = NonZeroU32::new(at_once);
+    }
+    if !update.labels.is_empty() {
+        let slurm = spec
+            .slurm
+            .as_mut()
+            .ok_or_else(|| invalid("labels", "only jobs submitted with Slurm's commands have labels"))?;
+        slurm.labels.extend(update.labels);
+        slurm.labels.retain(|_, text| !text.is_empty());
+    }
+    spec.check()?;
+    Ok(spec)
 }
 
 impl Job {
@@ -182,15 +181,15 @@ impl Batch {
                 return Err(invalid("dependency", "Circular job dependency"));
             }
         }
-        let sets_time = update.time_limit(&job)?.is_some();
+        let sets_time = new_time_limit(&update, &job)?.is_some();
         let resizes = update.resources.is_some();
         let is_operator = caller.require_operator(&self.view, "extend running elements").is_ok();
         let time = match sets_time {
             false => TimeChange::None,
-            true if update.extends_running(&job) && !is_operator => TimeChange::OnlyShorter,
+            true if extends_running(&update, &job) && !is_operator => TimeChange::OnlyShorter,
             true => TimeChange::All,
         };
-        let mut spec = update.applied_to(&job)?;
+        let mut spec = updated_spec(update, &job)?;
         self.admit_change(&job, &mut spec, time == TimeChange::OnlyShorter)?;
         crate::tasks::check_size(&job.user, &spec)?;
         if job.has_waiting_elements() {

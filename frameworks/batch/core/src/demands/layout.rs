@@ -2,7 +2,10 @@
 
 use crate::{
     Batch, Spec,
-    scheduler::placement::{Needs, NodeResources, is_whole},
+    scheduler::{
+        eligible::own_reservation,
+        placement::{Needs, NodeResources, is_whole},
+    },
 };
 use proto_types::{
     AgentId, AgentInfo, Resources, Scalar,
@@ -28,7 +31,7 @@ impl Batch {
         let needs = Needs::of(spec);
         let (usable, closed) = self.usable_agents(spec, partition, &needs);
         let is_selective = partition.is_some()
-            || self.view.policy.own_reservation(spec).is_some()
+            || own_reservation(&self.view.policy, spec).is_some()
             || !needs.constraints.is_empty()
             || needs.combines_agents();
         let has_all_agents = !self.demands.agents.is_empty();

@@ -1,7 +1,7 @@
 //! An element: one run of a job, from pending to its end.
 
 use crate::{
-    Control, EarlierSettings, Grown, ResourceUsage,
+    Control, EarlierSettings, Grown, ResourceUsage, Spec,
     slurm::{Capacity, StepRecord},
 };
 use serde::{Deserialize, Serialize};
@@ -117,6 +117,11 @@ pub struct Rank {
 }
 
 impl Rank {
+    /// The number of the job's pieces that were placed on this agent.
+    pub(crate) fn pieces(&self, spec: &Spec) -> u32 {
+        if spec.gpu_spread().is_some() { self.gpus } else { self.slots }
+    }
+
     #[must_use]
     pub fn capacity(&self) -> Capacity {
         Capacity { tasks: self.slots, cpus: self.cpus.max(self.slots), gpus: self.gpus }

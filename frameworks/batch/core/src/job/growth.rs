@@ -1,6 +1,11 @@
 //! Retries that learn: an element that ran out of memory or time asks for more in its next attempt.
 
-use crate::{Batch, Element, Job, Outcome, Spec, scheduler::placement::Shape, slurm::Memory, spec::RetryGrowth};
+use crate::{
+    Batch, Element, Job, Outcome, Spec,
+    scheduler::{limits::max_memory, placement::Shape},
+    slurm::Memory,
+    spec::RetryGrowth,
+};
 use proto_types::ResourceName;
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, sync::Arc};
@@ -115,7 +120,7 @@ impl Batch {
         let most = sizes.get(agents - 1).filter(|size| **size > 0).map_or(u32::MAX.into(), |size| size / sharing);
         let is_per_node = spec.slurm.as_ref().is_some_and(|slurm| matches!(slurm.memory, Memory::PerNode(_)));
         let parts = if is_per_node { agents as u64 } else { spec.tasks().max(1).into() };
-        let allowed = self.view.policy.max_memory(user, spec, spec.partitions().next());
+        let allowed = max_memory(&self.view.policy, user, spec, spec.partitions().next());
         growth.after(before, allowed.map_or(most, |allowed| most.min(allowed / parts)))
     }
 }

@@ -151,14 +151,14 @@ impl ElementCounts {
             Outcome::Failed => &mut self.failed,
         }
     }
+}
 
-    /// Where an element is counted; none: it waits.
-    fn place(&mut self, element: &Element) -> Option<&mut u32> {
-        match element.phase {
-            Phase::Waiting { .. } => None,
-            Phase::Active { .. } => Some(&mut self.active),
-            Phase::Over => Some(self.of(element.outcome().unwrap_or(Outcome::Failed))),
-        }
+/// The counter that includes an element. Waiting elements have none.
+fn counter_of<'a>(counts: &'a mut ElementCounts, element: &Element) -> Option<&'a mut u32> {
+    match element.phase {
+        Phase::Waiting { .. } => None,
+        Phase::Active { .. } => Some(&mut counts.active),
+        Phase::Over => Some(counts.of(element.outcome().unwrap_or(Outcome::Failed))),
     }
 }
 
@@ -223,11 +223,11 @@ impl Job {
     /// An element is this from now on. One that waits is made ready by whoever knows the time.
     pub(crate) fn put(&mut self, index: u32, element: Element) {
         if let Some(before) = self.elements.get(&index)
-            && let Some(count) = self.tally.place(before)
+            && let Some(count) = counter_of(&mut self.tally, before)
         {
             *count -= 1;
         }
-        if let Some(count) = self.tally.place(&element) {
+        if let Some(count) = counter_of(&mut self.tally, &element) {
             *count += 1;
         }
         if element.attempt > 0 {

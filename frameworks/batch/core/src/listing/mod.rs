@@ -14,6 +14,6 @@ mod state;
 pub use node::{Node, NodeReason, NodeState};
 pub use rows::{Amounts, Details, Listing, Part, Request, Row, Run};
 pub use select::TooManyRows;
-pub use selection::{InvalidTarget, Period, RECENT_SECONDS, Selection, Target, ranges};
+pub use selection::{InvalidTarget, Period, RECENT_SECONDS, Selection, Target, admits_job, ranges};
 pub use shares::{PriorityRow, ShareRow};
 pub use state::{Reason, State};

@@ -1,7 +1,17 @@
 //! Finds the rows of a selection.
 
-use super::{Listing, Part, Reason, Row, Selection, State, describe, ranges, selection::times, state::retry_ms};
-use crate::{Caller, Element, Job, JobId, View, scheduler::placement::Shape};
+use super::{
+    Listing, Part, Reason, Row, Selection, State, describe, ranges,
+    selection::{admits_element, admits_job, times},
+    state::{retry_ms, state_of, waiting_reason},
+};
+use crate::{
+    Caller, Element, Job, JobId, View,
+    scheduler::{
+        eligible::{own_reservation, reservations_admit},
+        placement::Shape,
+    },
+};
 use proto_types::{AgentInfo, Now};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -98,7 +108,7 @@ impl<'a> Lister<'a> {
     fn add_job(&mut self, job: &'a Job, indices: Indices) -> Result<(), TooManyRows> {
         let selection = self.selection;
         let now_ms = self.now.wall.0;
-        if !selection.admits_job(job, now_ms) {
+        if !admits_job(selection, job, now_ms) {
             return Ok(());
         }
         self.explanation = None;
@@ -106,11 +116,11 @@ impl<'a> Lister<'a> {
         let named = indices.iter().flatten().filter_map(|index| job.elements.get_key_value(index));
         let all = indices.is_none().then_some(&job.elements).filter(|all| !all.is_empty());
         for (index, element) in named.chain(all.into_iter().flatten()) {
-            if selection.admits(job, Some(element), now_ms) {
+            if admits_element(selection, job, Some(element), now_ms) {
                 self.add_row(job, &[*index], Some(element));
             }
         }
-        if job.elements.len() < job.tally.total as usize && selection.admits(job, None, now_ms) {
+        if job.elements.len() < job.tally.total as usize && admits_element(selection, job, None, now_ms) {
             let rest = rest(job, indices);
             if selection.expand {
                 rest.into_iter().for_each(|index| self.add_row(job, &[index], None));
@@ -134,7 +144,7 @@ impl<'a> Lister<'a> {
                 self.listing.requests.push(request);
             }
         }
-        let state = State::of(job, element);
+        let state = state_of(job, element);
         let (start_ms, end_ms) = times(job, element);
         let index = if let [index] = indices { Some(*index) } else { None };
         let reason = self.reason(job, indices[0], element, state);
@@ -155,7 +165,7 @@ impl<'a> Lister<'a> {
             start_ms: match reason {
                 Reason::BeginTime => job.next_ms.max(job.spec.begin_ms).max(element.and_then(retry_ms)),
                 Reason::Resources => self.view.latest_start(job.id).map(|start| start.0),
-                Reason::Reservation => self.view.policy.own_reservation(&job.spec).map(|own| own.start.0),
+                Reason::Reservation => own_reservation(&self.view.policy, &job.spec).map(|own| own.start.0),
                 _ => start_ms,
             },
             end_ms,
@@ -172,7 +182,7 @@ impl<'a> Lister<'a> {
         if state != State::Pending {
             return element.and_then(|one| one.outcome().and(one.end.as_ref())).map_or(Reason::None, Reason::of_end);
         }
-        let own = Reason::of_waiting(job, index, element, self.now.wall.0);
+        let own = waiting_reason(job, index, element, self.now.wall.0);
         match own.or_else(|| self.held_by_policy(job)).or_else(|| self.unsatisfiable(job)) {
             Some(reason) => reason,
             None if self.view.restore.is_held() => Reason::JobHeldAdmin,
@@ -243,7 +253,7 @@ fn lacks_agents(view: &View, job: &Job, agents: &[&AgentInfo], now_ms: u64) -> O
             return Some(Reason::ReqNodeNotAvail);
         }
         let all = own.len();
-        own.retain(|agent| view.policy.reservations_admit(&job.spec, agent, now_ms));
+        own.retain(|agent| reservations_admit(&view.policy, &job.spec, agent, now_ms));
         let is_blocked = own.len() < all && (own.is_empty() || job.unsatisfiable(own.iter().copied()).is_some());
         is_blocked.then_some(Reason::ReqNodeReserved)
     };

@@ -1,6 +1,6 @@
 //! Which jobs a client wants to see.
 
-use super::{State, describe::label};
+use super::{State, describe::label, state::state_of};
 use crate::{Element, Job, JobId, slurm::PARTITION, spec::Array};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -114,55 +114,47 @@ impl Selection {
         self.jobs.is_empty()
             && (matches!(self.period, Period::Between(..)) || self.states.as_ref().is_none_or(has_ended))
     }
+}
 
-    /// Whether any row of the job can match.
-    #[must_use]
-    pub fn admits_job(&self, job: &Job, now_ms: u64) -> bool {
-        let has = |wanted: &BTreeSet<String>, value: &str| wanted.is_empty() || wanted.contains(value);
-        job.ended_ms().is_none_or(|end| end >= self.bounds(now_ms).0)
-            && (has(&self.users, &job.user) || has(&self.users, access::name_of(&job.user)))
-            && has(&self.names, job.spec.title())
-            // The elements of an array may differ.
-            && (job.spec.array.is_some() || self.admits_labels(job, None))
-    }
+/// Whether any row of the job can match.
+#[must_use]
+pub fn admits_job(selection: &Selection, job: &Job, now_ms: u64) -> bool {
+    let has = |wanted: &BTreeSet<String>, value: &str| wanted.is_empty() || wanted.contains(value);
+    job.ended_ms().is_none_or(|end| end >= selection.period.first_and_last(now_ms).0)
+        && (has(&selection.users, &job.user) || has(&selection.users, access::name_of(&job.user)))
+        && has(&selection.names, job.spec.title())
+        // The elements of an array may differ.
+        && (job.spec.array.is_some() || admits_labels(selection, job, None))
+}
 
-    fn admits_labels(&self, job: &Job, element: Option<&Element>) -> bool {
-        self.labels.iter().filter(|(_, wanted)| !wanted.is_empty()).all(|(name, wanted)| {
-            let earlier = element.and_then(|element| element.earlier.as_ref()?.names.get(name));
-            let value =
-                earlier.map_or_else(|| label(&job.spec, name), |own| Some(own.as_str()).filter(|own| !own.is_empty()));
-            let value = value.or((name == "partition").then_some(PARTITION));
-            value.is_some_and(|value| value.split(',').any(|one| wanted.contains(one)))
-        })
-    }
+fn admits_labels(selection: &Selection, job: &Job, element: Option<&Element>) -> bool {
+    selection.labels.iter().filter(|(_, wanted)| !wanted.is_empty()).all(|(name, wanted)| {
+        let earlier = element.and_then(|element| element.earlier.as_ref()?.names.get(name));
+        let value =
+            earlier.map_or_else(|| label(&job.spec, name), |own| Some(own.as_str()).filter(|own| !own.is_empty()));
+        let value = value.or((name == "partition").then_some(PARTITION));
+        value.is_some_and(|value| value.split(',').any(|one| wanted.contains(one)))
+    })
+}
 
-    /// Whether an element of an admitted job matches, or those that never started.
-    pub(super) fn admits(&self, job: &Job, element: Option<&Element>, now_ms: u64) -> bool {
-        let state = State::of(job, element);
-        let (start, end) = times(job, element);
-        let (from, to) = self.bounds(now_ms);
-        let overlaps = |first: u64, last: Option<u64>| first <= to && last.is_none_or(|last| last >= from);
-        let was_in = |wanted: &State| match (self.period, wanted) {
-            (Period::Between(..), State::Pending) => overlaps(job.submitted_ms, start.or(end)),
-            (Period::Between(..), State::Running) => start.is_some_and(|start| overlaps(start, end)),
-            _ => *wanted == state && end.is_none_or(|end| end <= to),
-        };
-        let mut ranks = start.and(element).into_iter().flat_map(|element| &element.ranks);
-        overlaps(job.submitted_ms, end)
-            && (job.spec.array.is_none() || self.admits_labels(job, element))
-            && self.states.as_ref().is_none_or(|states| states.iter().any(was_in))
-            && (self.hosts.is_empty()
-                || ranks
-                    .any(|rank| self.hosts.iter().any(|name| crate::slurm::hostlist::matches_host(name, &rank.host))))
-    }
-
-    fn bounds(&self, now_ms: u64) -> (u64, u64) {
-        match self.period {
-            Period::Any => (0, u64::MAX),
-            Period::Recent => (now_ms.saturating_sub(RECENT_SECONDS * 1000), u64::MAX),
-            Period::Between(from, to) => (from.unwrap_or(now_ms), to.unwrap_or(u64::MAX)),
-        }
-    }
+/// Whether an element of an admitted job matches, or those that never started.
+pub(super) fn admits_element(selection: &Selection, job: &Job, element: Option<&Element>, now_ms: u64) -> bool {
+    let state = state_of(job, element);
+    let (start, end) = times(job, element);
+    let (from, to) = selection.period.first_and_last(now_ms);
+    let overlaps = |first: u64, last: Option<u64>| first <= to && last.is_none_or(|last| last >= from);
+    let was_in = |wanted: &State| match (selection.period, wanted) {
+        (Period::Between(..), State::Pending) => overlaps(job.submitted_ms, start.or(end)),
+        (Period::Between(..), State::Running) => start.is_some_and(|start| overlaps(start, end)),
+        _ => *wanted == state && end.is_none_or(|end| end <= to),
+    };
+    let mut ranks = start.and(element).into_iter().flat_map(|element| &element.ranks);
+    overlaps(job.submitted_ms, end)
+        && (job.spec.array.is_none() || admits_labels(selection, job, element))
+        && selection.states.as_ref().is_none_or(|states| states.iter().any(was_in))
+        && (selection.hosts.is_empty()
+            || ranks
+                .any(|rank| selection.hosts.iter().any(|name| crate::slurm::hostlist::matches_host(name, &rank.host))))
 }
 
 #[cfg(test)]
@@ -183,7 +175,8 @@ mod tests {
         let mut job = Job::new(JobId(1), "ann".to_owned(), 1000, crate::Spec::default());
         job.cancel(crate::Cancelled { why: String::new(), at_ms: 5000 });
         let admits = |state, period, now_ms| {
-            Selection { states: Some(vec![state]), period, ..Selection::default() }.admits(&job, None, now_ms)
+            let selection = Selection { states: Some(vec![state]), period, ..Selection::default() };
+            admits_element(&selection, &job, None, now_ms)
         };
         let cancelled = State::Ended(crate::Outcome::Cancelled);
         let early = Period::Between(Some(0), Some(2000));

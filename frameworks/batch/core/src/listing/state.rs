@@ -26,19 +26,6 @@ impl State {
         Self::LIVE.into_iter().chain(Outcome::ALL.map(Self::Ended))
     }
 
-    /// The state of an element, or of those that never started.
-    pub(super) fn of(job: &Job, element: Option<&Element>) -> Self {
-        match element.map(|element| (element.phase, element.outcome())) {
-            None if job.cancelled.is_some() => Self::Ended(Outcome::Cancelled),
-            None | Some((Phase::Waiting { .. }, _)) => Self::Pending,
-            Some((Phase::Active { ending: None }, _)) if element.is_some_and(Element::waits_on_agent) => Self::Pending,
-            Some(_) if element.is_some_and(Element::is_suspended) => Self::Suspended,
-            Some((Phase::Active { ending: None }, _)) => Self::Running,
-            Some((Phase::Active { .. }, _)) => Self::Completing,
-            Some((Phase::Over, outcome)) => Self::Ended(outcome.unwrap_or(Outcome::Failed)),
-        }
-    }
-
     /// The long name, such as `PENDING`.
     #[must_use]
     pub const fn name(self) -> &'static str {
@@ -169,21 +156,6 @@ impl Reason {
         }
     }
 
-    /// Why a waiting element may not start. None if it only lacks resources.
-    pub(super) fn of_waiting(job: &Job, index: u32, element: Option<&Element>, now_ms: u64) -> Option<Self> {
-        let retry_ms = element.and_then(retry_ms);
-        Some(match job.unmet_dependency() {
-            _ if job.admin_holds.has(index) || job.lost_permission.is_some() => Self::JobHeldAdmin,
-            _ if job.is_held(index) => Self::JobHeldUser,
-            Some((DependencyState::Never, _)) => Self::DependencyNeverSatisfied,
-            Some(_) => Self::Dependency,
-            None if job.next_ms.is_some() || job.spec.begin_ms.max(retry_ms) > Some(now_ms) => Self::BeginTime,
-            None if job.free_array_slots() == 0 => Self::JobArrayTaskLimit,
-            None if job.ready.is_empty() && job.awaits_first_start(index) => Self::Dependency,
-            None => return None,
-        })
-    }
-
     pub(super) const fn of_end(end: &End) -> Self {
         match end.outcome {
             Outcome::Completed | Outcome::Cancelled | Outcome::Preempted => Self::None,
@@ -199,4 +171,32 @@ impl Reason {
 /// The earliest time of a waiting element's next attempt.
 pub(super) const fn retry_ms(element: &Element) -> Option<u64> {
     if let Phase::Waiting { not_before_ms } = element.phase { Some(not_before_ms) } else { None }
+}
+
+/// The state of an element, or of those that never started.
+pub(super) fn state_of(job: &Job, element: Option<&Element>) -> State {
+    match element.map(|element| (element.phase, element.outcome())) {
+        None if job.cancelled.is_some() => State::Ended(Outcome::Cancelled),
+        None | Some((Phase::Waiting { .. }, _)) => State::Pending,
+        Some((Phase::Active { ending: None }, _)) if element.is_some_and(Element::waits_on_agent) => State::Pending,
+        Some(_) if element.is_some_and(Element::is_suspended) => State::Suspended,
+        Some((Phase::Active { ending: None }, _)) => State::Running,
+        Some((Phase::Active { .. }, _)) => State::Completing,
+        Some((Phase::Over, outcome)) => State::Ended(outcome.unwrap_or(Outcome::Failed)),
+    }
+}
+
+/// Why a waiting element may not start. None if it only lacks resources.
+pub(super) fn waiting_reason(job: &Job, index: u32, element: Option<&Element>, now_ms: u64) -> Option<Reason> {
+    let retry_ms = element.and_then(retry_ms);
+    Some(match job.unmet_dependency() {
+        _ if job.admin_holds.has(index) || job.lost_permission.is_some() => Reason::JobHeldAdmin,
+        _ if job.is_held(index) => Reason::JobHeldUser,
+        Some((DependencyState::Never, _)) => Reason::DependencyNeverSatisfied,
+        Some(_) => Reason::Dependency,
+        None if job.next_ms.is_some() || job.spec.begin_ms.max(retry_ms) > Some(now_ms) => Reason::BeginTime,
+        None if job.free_array_slots() == 0 => Reason::JobArrayTaskLimit,
+        None if job.ready.is_empty() && job.awaits_first_start(index) => Reason::Dependency,
+        None => return None,
+    })
 }

@@ -21,7 +21,7 @@ impl Batch {
     /// Admits a new job.
     pub(crate) fn admit(&self, user: &str, spec: &mut Spec) -> Result<(), Refused> {
         self.view.complete(user, spec, self.now.wall.0)?;
-        self.view.policy.require_time(user, spec)?;
+        require_time(&self.view.policy, user, spec)?;
         self.view.require_size(user, spec)?;
         self.check_waiting_limit(user, spec)
     }
@@ -43,7 +43,7 @@ impl Batch {
         // Only operators can give a running job more time, and they may exceed the maximum.
         let has_new_limit =
             spec.time_limit_seconds != before.time_limit_seconds && (job.tally.active == 0 || only_waiting);
-        if is_moved || has_new_limit { view.policy.require_time(user, spec) } else { Ok(()) }
+        if is_moved || has_new_limit { require_time(&view.policy, user, spec) } else { Ok(()) }
     }
 }
 
@@ -51,12 +51,12 @@ impl View {
     /// Checks the names in a job, and gives it the defaults of the policy.
     pub(crate) fn complete(&self, user: &str, spec: &mut Spec, now_ms: u64) -> Result<(), Refused> {
         let policy = &*self.policy;
-        policy.choose_account(user, spec)?;
+        choose_account(policy, user, spec)?;
         self.choose_partitions(spec)?;
-        policy.choose_qos(user, spec)?;
-        policy.choose_reservation(user, spec, now_ms)?;
-        policy.choose_licenses(spec)?;
-        policy.add_defaults(user, spec);
+        choose_qos(policy, user, spec)?;
+        choose_reservation(policy, user, spec, now_ms)?;
+        choose_licenses(policy, spec)?;
+        add_defaults(policy, user, spec);
         Ok(())
     }
 
@@ -81,7 +81,7 @@ impl View {
                 invalid("partition", format!("Invalid partition name specified: {why}"))
             })?;
             // As in Slurm, one partition that takes the job is enough.
-            match policy.require_partition(name, spec.account()) {
+            match require_partition(policy, name, spec.account()) {
                 Ok(()) if chosen.contains(&name) => {}
                 Ok(()) => chosen.push(name),
                 Err(refused) => refusal = refusal.or(Some(refused)),
@@ -119,155 +119,121 @@ impl View {
     }
 }
 
-impl Policy {
-    /// Says so if a user needs an account, and has none.
-    pub(crate) fn missing_account(&self, user: &str) -> Option<String> {
-        (self.require_account && self.default_account(user).is_none())
-            .then(|| format!("the policy requires an account, and {user} is in none; ask an operator for one"))
-    }
+/// Says so if a user needs an account, and has none.
+pub(crate) fn missing_account(policy: &Policy, user: &str) -> Option<String> {
+    (policy.require_account && policy.default_account(user).is_none())
+        .then(|| format!("the policy requires an account, and {user} is in none; ask an operator for one"))
+}
 
-    fn choose_account(&self, user: &str, spec: &mut Spec) -> Result<(), Refused> {
-        let refuse = |why: String| invalid("account", format!("{WRONG_ACCOUNT}: {why}"));
-        if let Some(why) = self.missing_account(user) {
-            return Err(refuse(why));
-        }
-        if self.accounts.is_empty() {
-            return Ok(());
-        }
-        let Some(asked) = spec.account().or_else(|| self.default_account(user)) else { return Ok(()) };
-        let (name, account) =
-            find(&self.accounts, asked).ok_or_else(|| refuse(missing("account", asked, self.accounts.keys())))?;
-        if !account.users.iter().any(|member| member == user) {
-            let own = listed(self.accounts_of(user));
-            return Err(refuse(format!("{user} is not a user of the account {name}; the user's accounts: {own}")));
-        }
-        spec.set_name("account", name.clone());
-        Ok(())
+fn choose_account(policy: &Policy, user: &str, spec: &mut Spec) -> Result<(), Refused> {
+    let refuse = |why: String| invalid("account", format!("{WRONG_ACCOUNT}: {why}"));
+    if let Some(why) = missing_account(policy, user) {
+        return Err(refuse(why));
     }
-
-    fn require_partition(&self, name: &str, account: Option<&str>) -> Result<(), Refused> {
-        let Some(partition) = self.partitions.get(name) else { return Ok(()) };
-        if !partition.state.accepts_jobs() {
-            let why = format!("Required partition not available (inactive or drain): {name} accepts no jobs");
-            return Err(invalid("partition", why));
-        }
-        let why = self.bars(&partition.allowed_accounts, account);
-        why.map_or(Ok(()), |why| Err(invalid("partition", format!("{WRONG_ACCOUNT}: the partition {name} {why}"))))
+    if policy.accounts.is_empty() {
+        return Ok(());
     }
-
-    /// Why a list of allowed accounts keeps a job out.
-    fn bars(&self, allowed: &[String], account: Option<&str>) -> Option<String> {
-        (!allowed.is_empty() && !self.lists_account(allowed, account)).then(|| {
-            let own = account.map_or("no account".to_owned(), |name| format!("the account {name}"));
-            format!("is only for {}, and the job has {own}", listed(allowed))
-        })
+    let Some(asked) = spec.account().or_else(|| policy.default_account(user)) else { return Ok(()) };
+    let (name, account) =
+        find(&policy.accounts, asked).ok_or_else(|| refuse(missing("account", asked, policy.accounts.keys())))?;
+    if !account.users.iter().any(|member| member == user) {
+        let own = listed(policy.accounts_of(user));
+        return Err(refuse(format!("{user} is not a user of the account {name}; the user's accounts: {own}")));
     }
+    spec.set_name("account", name.clone());
+    Ok(())
+}
 
-    fn choose_qos(&self, user: &str, spec: &mut Spec) -> Result<(), Refused> {
-        if self.qos.is_empty() {
-            return Ok(());
-        }
-        let refuse = |why: String| invalid("qos", format!("Invalid qos specification: {why}"));
-        let asked = spec.qos().unwrap_or_else(|| self.usual_qos(user, spec.account()));
-        let name = match find(&self.qos, asked) {
-            Some((name, _)) => name.as_str(),
-            None if asked.eq_ignore_ascii_case(NORMAL_QOS) => NORMAL_QOS,
-            None => return Err(refuse(missing("QOS", asked, self.qos.keys()))),
-        };
-        if let Some(why) = self.qos_refusal(user, spec.account(), name) {
-            return Err(refuse(why));
-        }
-        spec.set_name("qos", name.to_owned());
-        Ok(())
+fn require_partition(policy: &Policy, name: &str, account: Option<&str>) -> Result<(), Refused> {
+    let Some(partition) = policy.partitions.get(name) else { return Ok(()) };
+    if !partition.state.accepts_jobs() {
+        let why = format!("Required partition not available (inactive or drain): {name} accepts no jobs");
+        return Err(invalid("partition", why));
     }
+    let why = account_refusal(policy, &partition.allowed_accounts, account);
+    why.map_or(Ok(()), |why| Err(invalid("partition", format!("{WRONG_ACCOUNT}: the partition {name} {why}"))))
+}
 
-    fn choose_reservation(&self, user: &str, spec: &mut Spec, now_ms: u64) -> Result<(), Refused> {
-        let Some(asked) = spec.reservation().filter(|_| !self.reservations.is_empty()) else { return Ok(()) };
-        let refuse = |why: String| invalid("reservation", format!("Requested reservation is invalid: {why}"));
-        let (name, reservation) = find(&self.reservations, asked)
-            .ok_or_else(|| refuse(missing("reservation", asked, self.reservations.keys())))?;
-        if reservation.end.0 <= now_ms {
-            return Err(refuse(format!("{name} ended at {}", reservation.end)));
-        }
-        if !self.may_use(reservation, user, spec.account()) {
-            let owners = listed(reservation.users.iter().chain(&reservation.accounts));
-            let why = format!("Access denied to requested reservation: {name} is for {owners}, and not for {user}");
-            return Err(invalid("reservation", why));
-        }
-        spec.set_name("reservation", name.clone());
-        Ok(())
+/// Why a list of allowed accounts keeps a job out.
+fn account_refusal(policy: &Policy, allowed: &[String], account: Option<&str>) -> Option<String> {
+    (!allowed.is_empty() && !policy.lists_account(allowed, account)).then(|| {
+        let own = account.map_or("no account".to_owned(), |name| format!("the account {name}"));
+        format!("is only for {}, and the job has {own}", listed(allowed))
+    })
+}
+
+fn choose_qos(policy: &Policy, user: &str, spec: &mut Spec) -> Result<(), Refused> {
+    if policy.qos.is_empty() {
+        return Ok(());
     }
-
-    fn choose_licenses(&self, spec: &mut Spec) -> Result<(), Refused> {
-        if self.licenses.is_empty() {
-            return Ok(());
-        }
-        let refuse = |why: String| invalid("licenses", format!("Invalid license specification: {why}"));
-        for (asked, count) in std::mem::take(&mut spec.licenses) {
-            let (name, total) =
-                find(&self.licenses, &asked).ok_or_else(|| refuse(missing("licence", &asked, self.licenses.keys())))?;
-            let sum = spec.licenses.entry(name.clone()).or_default();
-            *sum = sum.saturating_add(count);
-            if *sum > *total {
-                return Err(refuse(format!("the job asks for {sum} of {name}, and the cluster has {total}")));
-            }
-        }
-        Ok(())
+    let refuse = |why: String| invalid("qos", format!("Invalid qos specification: {why}"));
+    let asked = spec.qos().unwrap_or_else(|| policy.usual_qos(user, spec.account()));
+    let name = match find(&policy.qos, asked) {
+        Some((name, _)) => name.as_str(),
+        None if asked.eq_ignore_ascii_case(NORMAL_QOS) => NORMAL_QOS,
+        None => return Err(refuse(missing("QOS", asked, policy.qos.keys()))),
+    };
+    if let Some(why) = policy.qos_refusal(user, spec.account(), name) {
+        return Err(refuse(why));
     }
+    spec.set_name("qos", name.to_owned());
+    Ok(())
+}
 
-    fn add_defaults(&self, user: &str, spec: &mut Spec) {
-        let partitions: Vec<&Partition> = spec.partitions().filter_map(|name| self.partitions.get(name)).collect();
-        if spec.time_limit_seconds.is_none() {
-            // The shortest lets the job run in each of its partitions.
-            let defaults = partitions.iter().filter_map(|one| one.default_time.or_else(|| one.longest_time()));
-            spec.time_limit_seconds = defaults.chain(self.max_time(user, spec)).min().map(|time| time.0);
-        }
-        let per_cpu = partitions.iter().find_map(|partition| partition.default_mem_per_cpu);
-        if let Some(per_cpu) = per_cpu.filter(|_| spec.slurm.as_ref().is_some_and(|one| one.memory == Memory::Share)) {
-            spec.set_memory(Memory::PerTask, per_cpu as f64 * spec.cpus);
+fn choose_reservation(policy: &Policy, user: &str, spec: &mut Spec, now_ms: u64) -> Result<(), Refused> {
+    let Some(asked) = spec.reservation().filter(|_| !policy.reservations.is_empty()) else { return Ok(()) };
+    let refuse = |why: String| invalid("reservation", format!("Requested reservation is invalid: {why}"));
+    let (name, reservation) = find(&policy.reservations, asked)
+        .ok_or_else(|| refuse(missing("reservation", asked, policy.reservations.keys())))?;
+    if reservation.end.0 <= now_ms {
+        return Err(refuse(format!("{name} ended at {}", reservation.end)));
+    }
+    if !policy.may_use(reservation, user, spec.account()) {
+        let owners = listed(reservation.users.iter().chain(&reservation.accounts));
+        let why = format!("Access denied to requested reservation: {name} is for {owners}, and not for {user}");
+        return Err(invalid("reservation", why));
+    }
+    spec.set_name("reservation", name.clone());
+    Ok(())
+}
+
+fn choose_licenses(policy: &Policy, spec: &mut Spec) -> Result<(), Refused> {
+    if policy.licenses.is_empty() {
+        return Ok(());
+    }
+    let refuse = |why: String| invalid("licenses", format!("Invalid license specification: {why}"));
+    for (asked, count) in std::mem::take(&mut spec.licenses) {
+        let (name, total) =
+            find(&policy.licenses, &asked).ok_or_else(|| refuse(missing("licence", &asked, policy.licenses.keys())))?;
+        let sum = spec.licenses.entry(name.clone()).or_default();
+        *sum = sum.saturating_add(count);
+        if *sum > *total {
+            return Err(refuse(format!("the job asks for {sum} of {name}, and the cluster has {total}")));
         }
     }
+    Ok(())
+}
 
-    fn require_time(&self, user: &str, spec: &Spec) -> Result<(), Refused> {
-        let asked = spec.time_limit_seconds.map(Time);
-        let exceeded = self.max_times(user, spec).filter(|(most, ..)| asked.is_none_or(|asked| asked > *most)).min();
-        let Some((most, kind, name)) = exceeded else { return Ok(()) };
-        let asked = asked.map_or("unlimited time".to_owned(), |asked| asked.to_string());
-        let why = format!("the job asks for {asked}, and the {kind} {name} allows {most}");
-        Err(invalid("time_limit_seconds", format!("Requested time limit is invalid: {why}")))
+fn add_defaults(policy: &Policy, user: &str, spec: &mut Spec) {
+    let partitions: Vec<&Partition> = spec.partitions().filter_map(|name| policy.partitions.get(name)).collect();
+    if spec.time_limit_seconds.is_none() {
+        // The shortest lets the job run in each of its partitions.
+        let defaults = partitions.iter().filter_map(|one| one.default_time.or_else(|| one.longest_time()));
+        spec.time_limit_seconds = defaults.chain(policy.max_time(user, spec)).min().map(|time| time.0);
     }
-
-    /// The longest time limit with which a job can start.
-    #[must_use]
-    pub fn max_time(&self, user: &str, spec: &Spec) -> Option<Time> {
-        self.max_times(user, spec).map(|(most, ..)| most).min()
-    }
-
-    /// Each maximum that applies to a job, with the kind and name of its source. Of several partitions, the most
-    /// generous one counts.
-    fn max_times<'a>(&'a self, user: &'a str, spec: &'a Spec) -> impl Iterator<Item = (Time, &'static str, &'a str)> {
-        let of_partition = |name| Some((self.partitions.get(name)?.longest_time()?, "partition", name));
-        let of_partitions: Option<Vec<_>> = spec.partitions().map(of_partition).collect();
-        let accounts = spec.account().into_iter().flat_map(move |name| self.ancestors(name));
-        let of_accounts = accounts.filter_map(move |name| {
-            self.accounts.get(name).map(|account| ([account.limits, account.per_user], "account", name))
-        });
-        let of_qos =
-            spec.qos().and_then(|name| self.qos.get(name).map(|qos| ([qos.limits, qos.per_user], "QOS", name)));
-        let of_user = ([self.user_limits(user); 2], "limit of the user", user);
-        let others = of_accounts.chain(of_qos).chain([of_user]).filter_map(|(limits, kind, name)| {
-            Some((limits.iter().filter_map(|limits| limits.max_time).min()?, kind, name))
-        });
-        others.chain(of_partitions.into_iter().flatten().max())
+    let per_cpu = partitions.iter().find_map(|partition| partition.default_mem_per_cpu);
+    if let Some(per_cpu) = per_cpu.filter(|_| spec.slurm.as_ref().is_some_and(|one| one.memory == Memory::Share)) {
+        spec.set_memory(Memory::PerTask, per_cpu as f64 * spec.cpus);
     }
 }
 
-impl Partition {
-    /// The longest time limit of its jobs, wherever that is written.
-    #[must_use]
-    pub fn longest_time(&self) -> Option<Time> {
-        [self.max_time, self.limits.max_time, self.per_user.max_time].into_iter().flatten().min()
-    }
+fn require_time(policy: &Policy, user: &str, spec: &Spec) -> Result<(), Refused> {
+    let asked = spec.time_limit_seconds.map(Time);
+    let exceeded = policy.max_times(user, spec).filter(|(most, ..)| asked.is_none_or(|asked| asked > *most)).min();
+    let Some((most, kind, name)) = exceeded else { return Ok(()) };
+    let asked = asked.map_or("unlimited time".to_owned(), |asked| asked.to_string());
+    let why = format!("the job asks for {asked}, and the {kind} {name} allows {most}");
+    Err(invalid("time_limit_seconds", format!("Requested time limit is invalid: {why}")))
 }
 
 /// An entry by its name in any letter case.

@@ -2,7 +2,7 @@
 //!
 //! The policy is one value. It is replaced as a whole, by a file or by Slurm's commands.
 
-mod admit;
+pub(crate) mod admit;
 mod apply;
 mod budgets;
 mod check;
@@ -12,6 +12,7 @@ mod limits;
 mod partitions;
 mod qos;
 mod time;
+mod time_limits;
 
 pub use apply::{AffectedJob, PolicyChange, PolicyEffect, PolicyState};
 pub use check::{ENTRIES_MAX, HOSTS_MAX, InvalidPolicy, NAME_BYTES_MAX};

@@ -2,7 +2,7 @@
 
 use super::{
     counts::{Claim, Shortage},
-    limits::{Counter, Need},
+    limits::{Counter, Need, running_needs, waiting_needs},
     queue::Level,
     size::Size,
 };
@@ -22,11 +22,9 @@ pub(crate) struct Charges {
     claims: BTreeMap<JobId, Vec<Counter>>,
 }
 
-impl Policy {
-    fn needs_of_element(&self, job: &Job, element: &Element) -> Vec<Need> {
-        let job = job.for_element(Some(element));
-        self.running_needs(&job.user, &job.spec, job.spec.partitions().next(), || Size::of_element(&job, element))
-    }
+fn needs_of_element(policy: &Policy, job: &Job, element: &Element) -> Vec<Need> {
+    let job = job.for_element(Some(element));
+    running_needs(policy, &job.user, &job.spec, job.spec.partitions().next(), || Size::of_element(&job, element))
 }
 
 impl View {
@@ -36,7 +34,7 @@ impl View {
         let mut counts = self.counts.without_jobs();
         for job in self.unended().filter(|job| job.tally.active > 0) {
             let running = job.elements.values().filter(|element| element.is_active() && !element.waits_on_agent());
-            running.for_each(|element| counts.add(&policy.needs_of_element(job, element)));
+            running.for_each(|element| counts.add(&needs_of_element(policy, job, element)));
         }
         Self { policy, counts, ..self.clone() }
     }
@@ -55,7 +53,7 @@ impl Batch {
             self.charges.running.insert(id, shared);
             return;
         }
-        let needs = self.view.policy.needs_of_element(job, element);
+        let needs = needs_of_element(&self.view.policy, job, element);
         if !needs.is_empty() {
             self.view.counts.add(&needs);
             self.charges.running.insert(id, Arc::new(needs));
@@ -80,7 +78,7 @@ impl Batch {
             self.view.counts.subtract(&before);
         }
         let Some(job) = self.view.jobs.get(&id) else { return };
-        let needs = self.view.policy.waiting_needs(&job.user, &job.spec, job.counts().waiting());
+        let needs = waiting_needs(&self.view.policy, &job.user, &job.spec, job.counts().waiting());
         if !needs.is_empty() {
             self.view.counts.add(&needs);
             self.charges.waiting.insert(id, needs);
@@ -117,13 +115,13 @@ impl Batch {
     /// Refuses a new job for which a limit on waiting jobs has no room.
     pub(crate) fn check_waiting_limit(&self, user: &str, spec: &Spec) -> Result<(), Refused> {
         let elements = spec.array.as_ref().map_or(1, Array::count);
-        self.check_waiting(&self.view.policy.waiting_needs(user, spec, elements))
+        self.check_waiting(&waiting_needs(&self.view.policy, user, spec, elements))
     }
 
     /// The same for a job that gets another partition, QOS or account.
     pub(crate) fn check_waiting_move(&self, job: &Job, spec: &Spec) -> Result<(), Refused> {
         let counted = self.charges.waiting.get(&job.id).map(Vec::as_slice).unwrap_or_default();
-        let mut needs = self.view.policy.waiting_needs(&job.user, spec, job.counts().waiting());
+        let mut needs = waiting_needs(&self.view.policy, &job.user, spec, job.counts().waiting());
         needs.retain(|need| counted.iter().all(|before| before.counter != need.counter));
         self.check_waiting(&needs)
     }

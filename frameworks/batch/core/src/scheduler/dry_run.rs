@@ -1,6 +1,7 @@
 //! Dry runs: where running jobs would start again if some agents were taken away.
 
 use super::{
+    eligible::reservations_admit,
     maintenance::Maintenance,
     placement::{Needs, NodeResources, Shape, is_whole},
 };
@@ -72,7 +73,7 @@ fn release(scenario: &mut Scenario, job: &Job, element: &Element) {
         let Some(agent) = scenario.agents.get_mut(rank.agent.as_str()) else { continue };
         match job.spec.exclusive {
             true => agent.free = agent.info.resources.clone(),
-            false => agent.free.add(&unreserved(&needs.amounts_on(&agent.info, job.spec.pieces_at(rank)))),
+            false => agent.free.add(&unreserved(&needs.amounts_on(&agent.info, rank.pieces(&job.spec)))),
         }
     }
 }
@@ -136,7 +137,7 @@ impl<'a> Simulation<'a> {
         for (at, RemainingAgent { agent, info, free, .. }) in self.places.iter().enumerate() {
             let is_open = self.maintenance.admits(agent, &job.spec, self.now_ms)
                 && job.spec.partition().is_none_or(|name| self.view.in_partition(name, info))
-                && self.view.policy.reservations_admit(&job.spec, info, self.now_ms);
+                && reservations_admit(&self.view.policy, &job.spec, info, self.now_ms);
             let fit =
                 if is_open { needs.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }) } else { 0 };
             fits.push((at, fit));

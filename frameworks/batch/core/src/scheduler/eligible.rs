@@ -10,39 +10,35 @@ use crate::{
 };
 use proto_types::{AgentId, AgentInfo, agent::Unavailability, time::Wall};
 
-impl Policy {
-    /// The reservation that a job names. A policy without any accepts every name.
-    pub(crate) fn own_reservation(&self, spec: &Spec) -> Option<&Reservation> {
-        self.reservations.get(spec.reservation()?)
-    }
-
-    /// The other reservations during which a job would run if it started then.
-    pub(crate) fn reservations_in_the_way<'a>(
-        &'a self,
-        spec: &'a Spec,
-        start_ms: u64,
-    ) -> impl Iterator<Item = (&'a String, &'a Reservation)> {
-        let goes_first = self.own_reservation(spec).is_some_and(|own| own.maintenance);
-        self.reservations.iter().filter(move |(name, one)| {
-            let time = Unavailability { start: Wall(one.start.0), end: Some(Wall(one.end.0)) };
-            !goes_first && spec.reservation() != Some(name.as_str()) && overlaps(time, spec, start_ms)
-        })
-    }
-
-    /// Whether the reservations let a job start on this agent at this time.
-    pub(crate) fn reservations_admit(&self, spec: &Spec, agent: &AgentInfo, start_ms: u64) -> bool {
-        let has_agent = |one: &Reservation| lists_host(&one.agents, &agent.hostname);
-        let is_inside = |own: &Reservation| (own.start.0..own.last_start_ms()).contains(&start_ms) && has_agent(own);
-        self.own_reservation(spec).is_none_or(is_inside)
-            && !self.reservations_in_the_way(spec, start_ms).any(|(_, one)| has_agent(one))
-    }
+/// The reservation that a job names. A policy without any accepts every name.
+pub(crate) fn own_reservation<'a>(policy: &'a Policy, spec: &Spec) -> Option<&'a Reservation> {
+    policy.reservations.get(spec.reservation()?)
 }
 
-impl Reservation {
-    /// From this time on none of its jobs is launched, because a successor might only start after the end.
-    pub(crate) const fn last_start_ms(&self) -> u64 {
-        self.end.0.saturating_sub(START_MS)
-    }
+/// The other reservations during which a job would run if it started then.
+pub(crate) fn reservations_in_the_way<'a>(
+    policy: &'a Policy,
+    spec: &'a Spec,
+    start_ms: u64,
+) -> impl Iterator<Item = (&'a String, &'a Reservation)> {
+    let goes_first = own_reservation(policy, spec).is_some_and(|own| own.maintenance);
+    policy.reservations.iter().filter(move |(name, one)| {
+        let time = Unavailability { start: Wall(one.start.0), end: Some(Wall(one.end.0)) };
+        !goes_first && spec.reservation() != Some(name.as_str()) && overlaps(time, spec, start_ms)
+    })
+}
+
+/// Whether the reservations let a job start on this agent at this time.
+pub(crate) fn reservations_admit(policy: &Policy, spec: &Spec, agent: &AgentInfo, start_ms: u64) -> bool {
+    let has_agent = |one: &Reservation| lists_host(&one.agents, &agent.hostname);
+    let is_inside = |own: &Reservation| (own.start.0..last_start_ms(own)).contains(&start_ms) && has_agent(own);
+    own_reservation(policy, spec).is_none_or(is_inside)
+        && !reservations_in_the_way(policy, spec, start_ms).any(|(_, one)| has_agent(one))
+}
+
+/// From this time on no job of the reservation is launched, because a successor might only start after the end.
+pub(crate) const fn last_start_ms(reservation: &Reservation) -> u64 {
+    reservation.end.0.saturating_sub(START_MS)
 }
 
 impl View {
@@ -63,7 +59,7 @@ impl View {
     /// Whether an agent belongs to the partition, and to the job's reservation if it has one.
     pub(crate) fn is_among(&self, spec: &Spec, partition: Option<&str>, agent: &AgentInfo) -> bool {
         partition.is_none_or(|name| self.in_partition(name, agent))
-            && self.policy.own_reservation(spec).is_none_or(|own| lists_host(&own.agents, &agent.hostname))
+            && own_reservation(&self.policy, spec).is_none_or(|own| lists_host(&own.agents, &agent.hostname))
     }
 
     /// Whether a job may start on an agent at this time, as a job of this partition.
@@ -78,7 +74,7 @@ impl View {
         self.maintenance.admits(agent, spec, start_ms)
             && self.is_fit(agent, spec)
             && partition.is_none_or(|name| self.in_partition(name, info))
-            && self.policy.reservations_admit(spec, info, start_ms)
+            && reservations_admit(&self.policy, spec, info, start_ms)
             && misfit(spec, info).is_none()
     }
 }

@@ -33,7 +33,7 @@ pub(crate) struct EndTimes {
 fn entries(id: ElementId, spec: &Spec, element: &Element) -> impl Iterator<Item = ((u64, AgentId, ElementId), u32)> {
     let at_ms = element.latest_end_ms(spec).unwrap_or(NEVER);
     let ranks: &[Rank] = if element.is_active() { &element.ranks } else { &[] };
-    ranks.iter().filter_map(move |rank| Some(((at_ms, AgentId::new(&rank.agent).ok()?, id), spec.pieces_at(rank))))
+    ranks.iter().filter_map(move |rank| Some(((at_ms, AgentId::new(&rank.agent).ok()?, id), rank.pieces(spec))))
 }
 
 impl EndTimes {

@@ -1,11 +1,13 @@
 //! Sorts a job that only waits for the policy or for room into the groups of the queue.
 
 use super::{
+    eligible::{last_start_ms, own_reservation},
     fair_share::key_of,
+    limits::running_needs,
     placement::Shape,
     queue::{Group, GroupId, Level},
 };
-use crate::{Batch, ElementId, Job, JobId, Spec, policy::Policy};
+use crate::{Batch, ElementId, Job, JobId, Spec, policy::Policy, status::policy_reason::obstacle};
 use std::sync::Arc;
 
 impl Job {
@@ -25,13 +27,11 @@ impl Job {
     }
 }
 
-impl Policy {
-    pub(crate) fn level(&self, spec: &Spec, partition: Option<&str>) -> Level {
-        Level {
-            partition: partition.and_then(|name| self.partitions.get(name)).map_or(0, |one| one.priority),
-            qos: spec.qos().and_then(|name| self.qos.get(name)).map_or(0, |one| one.priority),
-            job: spec.priority,
-        }
+pub(crate) fn level_of(policy: &Policy, spec: &Spec, partition: Option<&str>) -> Level {
+    Level {
+        partition: partition.and_then(|name| policy.partitions.get(name)).map_or(0, |one| one.priority),
+        qos: spec.qos().and_then(|name| policy.qos.get(name)).map_or(0, |one| one.priority),
+        job: spec.priority,
     }
 }
 
@@ -42,22 +42,22 @@ impl Batch {
         let spec = job.next_spec();
         let policy = &self.view.policy;
         let now_ms = self.now.wall.0;
-        let own = policy.own_reservation(&spec);
-        if self.queue.has(id, &spec) && own.is_none_or(|own| now_ms < own.last_start_ms()) {
+        let own = own_reservation(policy, &spec);
+        if self.queue.has(id, &spec) && own.is_none_or(|own| now_ms < last_start_ms(own)) {
             return;
         }
-        let times = own.into_iter().flat_map(|own| [own.start.0, own.last_start_ms()]);
+        let times = own.into_iter().flat_map(|own| [own.start.0, last_start_ms(own)]);
         times.filter(|at| *at > now_ms).for_each(|at| self.queue.wake_at(at, ElementId { job: id, index: 0 }));
         let mut partitions = self.view.partitions_for(&spec);
-        partitions.retain(|partition| policy.obstacle(&job.user, &spec, *partition, now_ms).is_none());
+        partitions.retain(|partition| obstacle(policy, &job.user, &spec, *partition, now_ms).is_none());
         let mut excesses = Vec::new();
         let group = |partition: Option<&str>| {
-            let mut needs = policy.running_needs(&job.user, &spec, partition, || self.view.expected_size(&spec));
+            let mut needs = running_needs(policy, &job.user, &spec, partition, || self.view.expected_size(&spec));
             // A smaller agent may yet be offered, so the job stays in the rounds.
             excesses.extend(needs.iter().find(|need| need.is_too_large()).cloned());
             needs.retain(|need| !need.is_too_large());
             Group {
-                level: policy.level(&spec, partition),
+                level: level_of(policy, &spec, partition),
                 share: key_of(policy, job).into_owned(),
                 partition: partition.map(Arc::from),
                 qos: spec.qos().filter(|name| policy.qos.contains_key(*name)).map(str::to_owned),

@@ -57,11 +57,9 @@ fn is_name(owner: &str) -> bool {
     !owner.is_empty() && !owner.contains('/')
 }
 
-impl Policy {
-    /// Other work names no account, so it counts for its owner's default account.
-    fn key_of_other_work<'a>(&self, owner: &'a str) -> Cow<'a, str> {
-        key_in(self, self.default_account(owner), owner)
-    }
+/// Other work names no account, so it counts for its owner's default account.
+fn key_of_other_work<'a>(policy: &Policy, owner: &'a str) -> Cow<'a, str> {
+    key_in(policy, policy.default_account(owner), owner)
 }
 
 impl Batch {
@@ -91,7 +89,7 @@ impl Batch {
         let used = work.current.used.iter().map(|(owner, used)| (owner, 0.0, cost(*used)));
         for (owner, cost, cpu_seconds) in held.chain(used).filter(|(owner, ..)| is_name(owner)) {
             let times = (work.current.end_ms, self.now.wall.0);
-            self.view.shares.count_other(policy, &policy.key_of_other_work(owner), sign, (cost, cpu_seconds), times);
+            self.view.shares.count_other(policy, &key_of_other_work(policy, owner), sign, (cost, cpu_seconds), times);
         }
     }
 
@@ -101,7 +99,7 @@ impl Batch {
         let billed_ms = self.view.other_work_billed_ms;
         for period in periods.iter().filter(|period| period.end_ms > billed_ms) {
             for (owner, used) in period.used.iter().filter(|(owner, _)| is_name(owner)) {
-                self.charge(&policy.key_of_other_work(owner), cost(*used));
+                self.charge(&key_of_other_work(policy, owner), cost(*used));
             }
             self.view.other_work_billed_ms = period.end_ms;
             self.outbox.put(&Key::OtherWork, period.end_ms.to_string().into_bytes());

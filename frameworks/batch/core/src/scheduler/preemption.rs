@@ -56,39 +56,42 @@ pub(crate) struct KeptAgents {
     is_unverified: bool,
 }
 
-impl Policy {
-    fn has_preemption(&self) -> bool {
-        self.qos.values().any(|qos| !qos.preempts.is_empty())
-            || self.partitions.values().any(|one| one.preemption.is_some())
-    }
+fn has_preemption(policy: &Policy) -> bool {
+    policy.qos.values().any(|qos| !qos.preempts.is_empty())
+        || policy.partitions.values().any(|one| one.preemption.is_some())
+}
 
-    fn partition_priority(&self, name: Option<&str>) -> i32 {
-        name.and_then(|name| self.partitions.get(name)).map_or(0, |partition| partition.priority)
-    }
+fn partition_priority(policy: &Policy, name: Option<&str>) -> i32 {
+    name.and_then(|name| policy.partitions.get(name)).map_or(0, |partition| partition.priority)
+}
 
-    /// The QOS whose jobs this job may preempt.
-    fn preempted_qos(&self, spec: &Spec) -> &[String] {
-        self.qos.get(spec.qos().unwrap_or(NORMAL_QOS)).map_or(&[], |qos| &qos.preempts)
-    }
+/// The QOS whose jobs this job may preempt.
+fn preempted_qos<'a>(policy: &'a Policy, spec: &Spec) -> &'a [String] {
+    policy.qos.get(spec.qos().unwrap_or(NORMAL_QOS)).map_or(&[], |qos| &qos.preempts)
+}
 
-    fn preempts_any(&self, spec: &Spec) -> bool {
-        let highest = spec.partitions().map(|name| self.partition_priority(Some(name))).max().unwrap_or(0);
-        !self.preempted_qos(spec).is_empty()
-            || self.partitions.values().any(|other| other.preemption.is_some() && other.priority < highest)
-    }
+fn preempts_any(policy: &Policy, spec: &Spec) -> bool {
+    let highest = spec.partitions().map(|name| partition_priority(policy, Some(name))).max().unwrap_or(0);
+    !preempted_qos(policy, spec).is_empty()
+        || policy.partitions.values().any(|other| other.preemption.is_some() && other.priority < highest)
+}
 
-    /// How a job in this partition may preempt another. Never one in a more important partition, which could do the same.
-    pub(super) fn preemption(&self, spec: &Spec, partition: Option<&str>, victim: &Spec) -> Option<&Preemption> {
-        let own = self.partition_priority(partition);
-        let other = self.partition_priority(victim.partition());
-        let qos = victim.qos().unwrap_or(NORMAL_QOS);
-        let of_partition = || self.partitions.get(victim.partition()?)?.preemption.as_ref();
-        if own >= other && self.preempted_qos(spec).iter().any(|name| name == qos) {
-            let of_qos = self.qos.get(qos).and_then(|qos| qos.preemption.as_ref());
-            return Some(of_qos.or_else(of_partition).unwrap_or(&DEFAULT));
-        }
-        of_partition().filter(|_| own > other)
+/// How a job in this partition may preempt another. Never one in a more important partition, which could do the same.
+pub(super) fn allowed_preemption<'a>(
+    policy: &'a Policy,
+    spec: &Spec,
+    partition: Option<&str>,
+    victim: &Spec,
+) -> Option<&'a Preemption> {
+    let own = partition_priority(policy, partition);
+    let other = partition_priority(policy, victim.partition());
+    let qos = victim.qos().unwrap_or(NORMAL_QOS);
+    let of_partition = || policy.partitions.get(victim.partition()?)?.preemption.as_ref();
+    if own >= other && preempted_qos(policy, spec).iter().any(|name| name == qos) {
+        let of_qos = policy.qos.get(qos).and_then(|qos| qos.preemption.as_ref());
+        return Some(of_qos.or_else(of_partition).unwrap_or(&DEFAULT));
     }
+    of_partition().filter(|_| own > other)
 }
 
 impl Batch {
@@ -102,8 +105,8 @@ impl Batch {
         let mut waiting = BTreeSet::new();
         let mut plan = None;
         let mut rooms = Vec::new();
-        if self.view.subscribed && self.view.policy.has_preemption() {
-            let preempts = |job: &Job| self.view.policy.preempts_any(&job.spec);
+        if self.view.subscribed && has_preemption(&self.view.policy) {
+            let preempts = |job: &Job| preempts_any(&self.view.policy, &job.spec);
             self.visit_startable(CANDIDATES_MAX, preempts, |candidate| {
                 let request = candidate.request();
                 let has_waited = self.preemptions.waiting.contains(&request);
@@ -260,7 +263,7 @@ impl Batch {
 
     /// Remembers what a round does not use, because refused resources are not offered again for a while.
     pub(super) fn note_leftovers(&mut self, nodes: &[Node]) {
-        if self.view.policy.has_preemption() {
+        if has_preemption(&self.view.policy) {
             let left = |node: &Node| (node.agent.clone(), (self.now.monotonic, node.packing.left().quantities()));
             let offered = nodes.iter().filter(|node| !node.offers.is_empty() && node.deadline_ms.is_none());
             self.preemptions.leftovers.extend(offered.map(left));

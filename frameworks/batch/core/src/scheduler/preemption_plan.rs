@@ -1,9 +1,10 @@
 //! Chooses the attempts that make room for a waiting element: the least important and youngest, and no more than needed.
 
 use super::{
+    enqueue::level_of,
     order::Candidate,
     placement::{Needs, NodeResources, Shape, is_whole},
-    preemption::KeptAgents,
+    preemption::{KeptAgents, allowed_preemption},
     queue::Level,
 };
 use crate::{Batch, ElementId, Phase, Spec, View, policy::Preemption, tasks::attempts::RankState};
@@ -103,7 +104,8 @@ impl Plan {
             });
             let held: Vec<(usize, Quantities)> = held.collect();
             if element.phase == (Phase::Active { ending: None }) && attempt.killed.is_none() {
-                let rank = (batch.view.policy.level(&spec, spec.partition()), Reverse(element.begun_ms), Reverse(*id));
+                let rank =
+                    (level_of(&batch.view.policy, &spec, spec.partition()), Reverse(element.begun_ms), Reverse(*id));
                 running.push(Running { id: *id, spec, held, rank });
                 continue;
             }
@@ -142,7 +144,7 @@ impl Plan {
             self.steps += 1;
             let is_in_the_way =
                 one.id.job != candidate.element.job && one.held.iter().any(|(at, _)| search.is_usable[*at]);
-            if let Some(how) = view.policy.preemption(spec, partition, &one.spec).filter(|_| is_in_the_way) {
+            if let Some(how) = allowed_preemption(&view.policy, spec, partition, &one.spec).filter(|_| is_in_the_way) {
                 search.change(one, true);
                 chosen.push((position, how));
                 places = search.place();

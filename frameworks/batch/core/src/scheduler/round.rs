@@ -15,6 +15,7 @@ use super::{
 };
 use crate::{
     Batch, ElementId, Job, JobId, Spec, View,
+    status::statistics::note_round,
     tasks::{launch::Gang, successors::ChainHead},
 };
 use proto_types::{ResourceName, Scalar, resources::Quantities};
@@ -123,7 +124,7 @@ impl Batch {
             }
         }
         self.add_successors(&mut round);
-        self.view.statistics.note_round(round.turns);
+        note_round(&mut self.view.statistics, round.turns);
         self.note_leftovers(&round.nodes);
         self.use_offers(round);
     }

@@ -1,6 +1,9 @@
 //! The fair-share tree as a list, and the order of the waiting jobs that follows from it.
 
-use super::fair_share::{key_of, keys_above, shares_of, split_key};
+use super::{
+    enqueue::level_of,
+    fair_share::{key_of, keys_above, shares_of, split_key},
+};
 use crate::{
     Caller, View,
     listing::{PriorityRow, ShareRow},
@@ -64,7 +67,7 @@ impl View {
         let mut rows = Vec::new();
         for job in self.unended().filter(|job| job.may_start(now.wall.0) && caller.sees(self, job)) {
             for partition in self.partitions_for(&job.spec) {
-                let level = self.policy.level(&job.spec, partition);
+                let level = level_of(&self.policy, &job.spec, partition);
                 rows.push(PriorityRow {
                     job: job.id,
                     user: job.user.clone(),

@@ -2,7 +2,7 @@
 
 use super::{
     counts::Shortage,
-    limits::{Measure, Need},
+    limits::{Measure, Need, limits_memory, max_memory, running_needs},
 };
 use crate::{Batch, Element, Job, Refused, Spec, View, commands::invalid, slurm::Memory};
 use proto_types::{AgentInfo, ResourceName, resources::Quantities};
@@ -100,7 +100,7 @@ impl View {
     pub(crate) fn require_size(&self, user: &str, spec: &Spec) -> Result<(), Refused> {
         let policy = &self.policy;
         let partitions = self.partitions_for(spec);
-        let is_limited = |partition: &Option<&str>| policy.max_memory(user, spec, *partition).is_some();
+        let is_limited = |partition: &Option<&str>| max_memory(policy, user, spec, *partition).is_some();
         if partitions.iter().any(is_limited) && Size::least(spec).mem == 0 && !spec.memory_depends_on_agents() {
             return Err(invalid("mem", "the policy limits memory, so the job must request at least 1 MiB"));
         }
@@ -112,7 +112,7 @@ impl View {
                 && matches!(need.counter.measure, Measure::Cpus | Measure::Mem | Measure::Gpus)
         };
         let excess = |partition| {
-            let needs = policy.running_needs(user, spec, partition, || Size::least(spec));
+            let needs = running_needs(policy, user, spec, partition, || Size::least(spec));
             needs.into_iter().find(|need| need.counter.measure.is_per_job() || is_denied(need))
         };
         let all: Option<Vec<Need>> = partitions.into_iter().map(excess).collect();
@@ -129,7 +129,7 @@ impl Batch {
         let Some(per_cpu) = mem.checked_div(cpus) else { return };
         let before = self.view.least_memory.unwrap_or(LeastMemory { per_cpu, per_agent: mem / 1000 });
         let least = LeastMemory { per_cpu: before.per_cpu.min(per_cpu), per_agent: before.per_agent.min(mem / 1000) };
-        if self.view.least_memory.replace(least) != Some(least) && self.view.policy.limits_memory() {
+        if self.view.least_memory.replace(least) != Some(least) && limits_memory(&self.view.policy) {
             self.on_policy_change();
         }
     }

@@ -2,6 +2,7 @@
 
 use super::{
     backfill::NEVER,
+    eligible::own_reservation,
     placement::{Needs, NodeResources, is_whole},
 };
 use crate::{Cluster, Job, JobId, Spec, View};
@@ -75,7 +76,7 @@ impl View {
             })
         };
         let scheduled = job.spec.schedule.as_ref().and_then(|schedule| schedule.next(now.0));
-        let reserved = self.policy.own_reservation(&job.spec).map(|own| own.start.0);
+        let reserved = own_reservation(&self.policy, &job.spec).map(|own| own.start.0);
         let earliest = job.spec.begin_ms.max(scheduled).max(reserved).unwrap_or(0).max(now.0);
         let times = ends.values().flatten().map(|(at_ms, _)| *at_ms).chain(self.maintenance.ends());
         let times = times.chain(self.policy.reservations.values().map(|one| one.end.0));
@@ -132,7 +133,7 @@ impl View {
                 let at_ms = element.running_ms.unwrap_or(element.begun_ms).saturating_add(limit.saturating_mul(1000));
                 for rank in &element.ranks {
                     let Some(info) = infos.get(rank.agent.as_str()) else { continue };
-                    let amounts = taken(&needs, info, job.spec.pieces_at(rank));
+                    let amounts = taken(&needs, info, rank.pieces(&job.spec));
                     ends.entry(rank.agent.as_str()).or_default().push((at_ms, amounts));
                 }
             }

@@ -1,7 +1,7 @@
 //! The equal pieces that are placed on agents. They are the job's tasks, or its GPUs if it only names their total.
 
 use super::Spec;
-use crate::{Rank, slurm::GpuSpread};
+use crate::slurm::GpuSpread;
 use proto_types::{Resource, ResourceName, Resources, Scalar};
 
 impl Spec {
@@ -19,11 +19,6 @@ impl Spec {
     #[must_use]
     pub fn is_gang(&self) -> bool {
         self.pieces() > 1 || self.exclusive
-    }
-
-    /// The number of pieces that were placed on an agent.
-    pub(crate) fn pieces_at(&self, rank: &Rank) -> u32 {
-        if self.gpu_spread().is_some() { rank.gpus } else { rank.slots }
     }
 
     /// What each piece needs, and what the job needs once on each of its agents.

@@ -4,7 +4,10 @@ use super::problems::amounts;
 use crate::{
     Job, JobId, Outcome, View,
     dependencies::DependencyState,
-    scheduler::placement::{Needs, NodeResources},
+    scheduler::{
+        eligible::own_reservation,
+        placement::{Needs, NodeResources},
+    },
     spec::{Condition, Dependency},
 };
 use proto_types::{AgentInfo, Now, ResourceName, Resources, time::Wall, wording};
@@ -148,7 +151,7 @@ impl View {
 
     /// Names the part of the cluster to which a job is bound. None if it is all of it.
     pub(super) fn area(&self, job: &Job, partition: Option<&str>) -> Option<String> {
-        let reservation = self.policy.own_reservation(&job.spec).and(job.spec.reservation());
+        let reservation = own_reservation(&self.policy, &job.spec).and(job.spec.reservation());
         let parts = [("partition", partition), ("reservation", reservation)];
         let parts = parts.into_iter().filter_map(|(kind, name)| Some(format!("the {kind} {}", name?)));
         parts.reduce(|one, other| format!("{one} and {other}"))

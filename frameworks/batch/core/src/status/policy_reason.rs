@@ -4,10 +4,12 @@ use super::pending_reason::span_ms;
 use crate::{
     Job, Spec, View,
     listing::Reason,
-    policy::{NORMAL_QOS, PartitionState, Policy, Time},
+    policy::{NORMAL_QOS, PartitionState, Policy, Time, admit::missing_account},
     scheduler::{
         counts::Shortage,
-        limits::{Counter, Measure, Need, Scope},
+        eligible::{last_start_ms, own_reservation, reservations_in_the_way},
+        enqueue::level_of,
+        limits::{Counter, Measure, Need, Scope, exceeded_time, running_needs},
         size::Size,
     },
 };
@@ -22,9 +24,9 @@ impl View {
         let spec = job.next_spec();
         let policy = &self.policy;
         let in_partition = |partition: Option<&str>| {
-            policy.obstacle(&job.user, &spec, partition, now_ms).or_else(|| {
-                let needs = policy.running_needs(&job.user, &spec, partition, || self.expected_size(&spec));
-                let level = policy.level(&spec, partition);
+            obstacle(policy, &job.user, &spec, partition, now_ms).or_else(|| {
+                let needs = running_needs(policy, &job.user, &spec, partition, || self.expected_size(&spec));
+                let level = level_of(policy, &spec, partition);
                 let shortage = self.counts.shortage(job.id, level, &needs);
                 let shortage = shortage.or_else(|| self.counts.shortage_if_placed(job.id, level))?;
                 let (reason, why) = shortage.explain();
@@ -41,14 +43,14 @@ impl View {
     /// Why the job cannot start until it or the policy is changed. A partition that is stopped on purpose is no such case.
     pub(crate) fn barred_by_policy(&self, job: &Job, now_ms: u64) -> Option<String> {
         let spec = job.next_spec();
-        let in_partition = |partition| self.policy.bar(&job.user, &spec, partition, now_ms);
+        let in_partition = |partition| lasting_obstacle(&self.policy, &job.user, &spec, partition, now_ms);
         let all: Option<Vec<_>> = self.partitions_for(&spec).into_iter().map(in_partition).collect();
         all?.into_iter().next().map(|(_, why)| why)
     }
 
     /// The earliest reservation of others that keeps a job off some agents, with numbers.
     pub(crate) fn reservation_in_the_way(&self, spec: &Spec, now_ms: u64) -> Option<String> {
-        let (name, one) = self.policy.reservations_in_the_way(spec, now_ms).min_by_key(|(_, one)| one.start)?;
+        let (name, one) = reservations_in_the_way(&self.policy, spec, now_ms).min_by_key(|(_, one)| one.start)?;
         let agents = &one.agents;
         let ends = span_ms(one.end.0.saturating_sub(now_ms));
         let begins = span_ms(one.start.0.saturating_sub(now_ms));
@@ -65,80 +67,81 @@ impl View {
     }
 }
 
-impl Policy {
-    /// What holds a job in a partition, whatever else runs.
-    pub(crate) fn obstacle(
-        &self,
-        user: &str,
-        spec: &Spec,
-        partition: Option<&str>,
-        now_ms: u64,
-    ) -> Option<(Reason, String)> {
-        match partition.and_then(|name| Some((name, self.partitions.get(name)?.state))) {
-            Some((name, PartitionState::Down)) => {
-                Some((Reason::PartitionDown, format!("the partition {name} is down")))
-            }
-            Some((name, PartitionState::Inactive)) => {
-                Some((Reason::PartitionInactive, format!("the partition {name} is inactive")))
-            }
-            _ => self.bar(user, spec, partition, now_ms).or_else(|| {
-                let own = self.own_reservation(spec).filter(|own| now_ms < own.start.0)?;
-                let why =
-                    format!("its reservation {} begins in {}", spec.reservation()?, span_ms(own.start.0 - now_ms));
-                Some((Reason::Reservation, why))
-            }),
+/// What holds a job in a partition, whatever else runs.
+pub(crate) fn obstacle(
+    policy: &Policy,
+    user: &str,
+    spec: &Spec,
+    partition: Option<&str>,
+    now_ms: u64,
+) -> Option<(Reason, String)> {
+    match partition.and_then(|name| Some((name, policy.partitions.get(name)?.state))) {
+        Some((name, PartitionState::Down)) => Some((Reason::PartitionDown, format!("the partition {name} is down"))),
+        Some((name, PartitionState::Inactive)) => {
+            Some((Reason::PartitionInactive, format!("the partition {name} is inactive")))
         }
+        _ => lasting_obstacle(policy, user, spec, partition, now_ms).or_else(|| {
+            let own = own_reservation(policy, spec).filter(|own| now_ms < own.start.0)?;
+            let why = format!("its reservation {} begins in {}", spec.reservation()?, span_ms(own.start.0 - now_ms));
+            Some((Reason::Reservation, why))
+        }),
     }
+}
 
-    /// What holds a job in a partition for good. Mostly the policy has changed since the job was admitted.
-    fn bar(&self, user: &str, spec: &Spec, partition: Option<&str>, now_ms: u64) -> Option<(Reason, String)> {
-        let too_large = || {
-            let needs = self.running_needs(user, spec, partition, || Size::least(spec));
-            needs.into_iter().find(Need::is_too_large)
-        };
-        self.lost_access(user, spec, partition).or_else(|| self.lost_reservation(user, spec, now_ms)).or_else(|| {
-            let need = self.exceeded_time(user, spec, partition).or_else(too_large)?;
-            Some(Shortage { need, used: 0, kept_for: None }.explain())
-        })
-    }
+/// What holds a job in a partition for good. Mostly the policy has changed since the job was admitted.
+fn lasting_obstacle(
+    policy: &Policy,
+    user: &str,
+    spec: &Spec,
+    partition: Option<&str>,
+    now_ms: u64,
+) -> Option<(Reason, String)> {
+    let too_large = || {
+        let needs = running_needs(policy, user, spec, partition, || Size::least(spec));
+        needs.into_iter().find(Need::is_too_large)
+    };
+    lost_access(policy, user, spec, partition).or_else(|| lost_reservation(policy, user, spec, now_ms)).or_else(|| {
+        let need = exceeded_time(policy, user, spec, partition).or_else(too_large)?;
+        Some(Shortage { need, used: 0, kept_for: None }.explain())
+    })
+}
 
-    fn lost_access(&self, user: &str, spec: &Spec, partition: Option<&str>) -> Option<(Reason, String)> {
-        let is_member = |name: &str| self.accounts.get(name).is_some_and(|one| one.users.iter().any(|one| one == user));
-        if let Some(name) = spec.account().filter(|name| !self.accounts.is_empty() && !is_member(name)) {
-            return Some((Reason::InvalidAccount, format!("the policy has no account {name} with the user {user}")));
-        }
-        // A job that has an account has been checked above, unless the policy has none.
-        let is_unchecked = spec.account().is_none() || self.accounts.is_empty();
-        if let Some(why) = is_unchecked.then(|| self.missing_account(user)).flatten() {
-            return Some((Reason::InvalidAccount, why));
-        }
-        let is_known = |name: &str| self.qos.is_empty() || name == NORMAL_QOS || self.qos.contains_key(name);
-        if let Some(name) = spec.qos().filter(|name| !is_known(name)) {
-            return Some((Reason::InvalidQOS, format!("the policy has no QOS {name}")));
-        }
-        if let Some(why) = spec.qos().and_then(|name| self.qos_refusal(user, spec.account(), name)) {
-            return Some((Reason::QOSNotAllowed, why));
-        }
-        let name = partition?;
-        let own = spec.account().unwrap_or("none");
-        let allowed = &self.partitions.get(name)?.allowed_accounts;
-        (!allowed.is_empty() && !self.lists_account(allowed, spec.account())).then(|| {
-            let why =
-                format!("the partition {name} is only for {:.200}, and the job's account is {own}", allowed.join(", "));
-            (Reason::AccountNotAllowed, why)
-        })
+fn lost_access(policy: &Policy, user: &str, spec: &Spec, partition: Option<&str>) -> Option<(Reason, String)> {
+    let is_member = |name: &str| policy.accounts.get(name).is_some_and(|one| one.users.iter().any(|one| one == user));
+    if let Some(name) = spec.account().filter(|name| !policy.accounts.is_empty() && !is_member(name)) {
+        return Some((Reason::InvalidAccount, format!("the policy has no account {name} with the user {user}")));
     }
+    // A job that has an account has been checked above, unless the policy has none.
+    let is_unchecked = spec.account().is_none() || policy.accounts.is_empty();
+    if let Some(why) = is_unchecked.then(|| missing_account(policy, user)).flatten() {
+        return Some((Reason::InvalidAccount, why));
+    }
+    let is_known = |name: &str| policy.qos.is_empty() || name == NORMAL_QOS || policy.qos.contains_key(name);
+    if let Some(name) = spec.qos().filter(|name| !is_known(name)) {
+        return Some((Reason::InvalidQOS, format!("the policy has no QOS {name}")));
+    }
+    if let Some(why) = spec.qos().and_then(|name| policy.qos_refusal(user, spec.account(), name)) {
+        return Some((Reason::QOSNotAllowed, why));
+    }
+    let name = partition?;
+    let own = spec.account().unwrap_or("none");
+    let allowed = &policy.partitions.get(name)?.allowed_accounts;
+    (!allowed.is_empty() && !policy.lists_account(allowed, spec.account())).then(|| {
+        let why =
+            format!("the partition {name} is only for {:.200}, and the job's account is {own}", allowed.join(", "));
+        (Reason::AccountNotAllowed, why)
+    })
+}
 
-    fn lost_reservation(&self, user: &str, spec: &Spec, now_ms: u64) -> Option<(Reason, String)> {
-        let name = spec.reservation().filter(|_| !self.reservations.is_empty())?;
-        let why = match self.reservations.get(name) {
-            None => format!("the policy has no reservation {name}"),
-            Some(own) if now_ms >= own.last_start_ms() => format!("its reservation {name} ended at {}", own.end),
-            Some(own) if self.may_use(own, user, spec.account()) => return None,
-            Some(_) => return Some((Reason::Reservation, format!("the reservation {name} is not for {user}"))),
-        };
-        Some((Reason::ReservationDeleted, why))
-    }
+fn lost_reservation(policy: &Policy, user: &str, spec: &Spec, now_ms: u64) -> Option<(Reason, String)> {
+    let name = spec.reservation().filter(|_| !policy.reservations.is_empty())?;
+    let why = match policy.reservations.get(name) {
+        None => format!("the policy has no reservation {name}"),
+        Some(own) if now_ms >= last_start_ms(own) => format!("its reservation {name} ended at {}", own.end),
+        Some(own) if policy.may_use(own, user, spec.account()) => return None,
+        Some(_) => return Some((Reason::Reservation, format!("the reservation {name} is not for {user}"))),
+    };
+    Some((Reason::ReservationDeleted, why))
 }
 
 impl Counter {

@@ -42,19 +42,17 @@ pub struct Statistics {
     pub longest_round_us: u64,
 }
 
-impl Statistics {
-    pub(crate) fn note_round(&mut self, turns: u32) {
-        self.rounds = self.rounds + 1;
-        self.turns = self.turns + u64::from(turns);
-        self.last_turns = turns.into();
-    }
+pub(crate) fn note_round(statistics: &mut Statistics, turns: u32) {
+    statistics.rounds += 1;
+    statistics.turns += u64::from(turns);
+    statistics.last_turns = turns.into();
+}
 
-    pub(crate) const fn note_end(&mut self, outcome: Outcome) {
-        match outcome {
-            Outcome::Completed => self.completed += 1,
-            Outcome::Cancelled | Outcome::Preempted => self.cancelled += 1,
-            _ => self.failed += 1,
-        }
+pub(crate) const fn note_end(statistics: &mut Statistics, outcome: Outcome) {
+    match outcome {
+        Outcome::Completed => statistics.completed += 1,
+        Outcome::Cancelled | Outcome::Preempted => statistics.cancelled += 1,
+        _ => statistics.failed += 1,
     }
 }
 

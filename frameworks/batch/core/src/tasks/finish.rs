@@ -5,7 +5,9 @@ use super::{
     result::{AttemptResult, Circumstances, Stop},
     task_end::{Verdict, is_from_agent},
 };
-use crate::{Batch, Element, ElementId, Ending, Grown, Job, Outcome, Phase, ResourceUsage, Spec};
+use crate::{
+    Batch, Element, ElementId, Ending, Grown, Job, Outcome, Phase, ResourceUsage, Spec, status::statistics::note_end,
+};
 use std::time::Duration;
 
 /// The attempt that follows another.
@@ -77,7 +79,7 @@ impl Batch {
         let retry = self.next_attempt(&job, &mut element, &attempt, &result);
         element.unstarted += u32::from(is_unstarted);
         result.end.message = element.explain(&job.spec, &attempt, &result);
-        self.view.statistics.note_end(result.end.outcome);
+        note_end(&mut self.view.statistics, result.end.outcome);
         element.end = Some(result.end);
         element.consumed = ResourceUsage::of(attempt.terminal_updates.iter());
         if !attempt.is_followed {

@@ -287,7 +287,7 @@ impl Attempt {
             let cpus = if spec.lacks_cpus() { rank.cpus.max(rank.slots) } else { rank.cpus };
             // The record also has what depends on the agent.
             let recorded = fair_share::cost_of_amounts(cpus.into(), rank.mem.into(), rank.gpus.into());
-            (each * f64::from(spec.pieces_at(rank))).max(per_node).max(recorded)
+            (each * f64::from(rank.pieces(spec))).max(per_node).max(recorded)
         };
         let controlled = element.control.as_ref().map(|_| proto_types::time::Monotonic::default());
         Self { controlled, ..Self::new(element.ranks.len(), element.ranks.iter().map(cost).sum()) }

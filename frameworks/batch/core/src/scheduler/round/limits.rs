@@ -3,7 +3,7 @@
 use super::{Round, Search};
 use crate::{
     Batch, Job, View,
-    scheduler::{counts::Shortage, placement::Needs, size::Size},
+    scheduler::{counts::Shortage, limits::running_needs, placement::Needs, size::Size},
 };
 use proto_types::{ResourceName, resources::Quantities};
 use std::{collections::BTreeSet, sync::Arc};
@@ -25,7 +25,7 @@ impl Batch {
             return None;
         }
         let size = || Size::of_amounts(places.iter().map(|(index, tasks)| round.amounts_at(*index, needs, *tasks)));
-        let charges = self.view.policy.running_needs(&job.user, spec, turn.group.partition.as_deref(), size);
+        let charges = running_needs(&self.view.policy, &job.user, spec, turn.group.partition.as_deref(), size);
         self.view.counts.shortage(job.id, turn.group.level, &charges)
     }
 
