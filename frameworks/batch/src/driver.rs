@@ -1,10 +1,8 @@
 //! The batch framework's part of the driver: inputs for the core, and what its effects mean.
 
 use crate::{mail::Mailer, round_times::RoundTimes, term::Term};
-use batch_core::{
-    Answer, Batch, Body, Command, Event, Input, Refused, RequestId,
-    slurm::{SCRIPT_JOB, SUPERVISOR_CONFIG},
-};
+use batch_api::slurm::{SCRIPT_JOB, SUPERVISOR_CONFIG};
+use batch_core::{Answer, Batch, Body, Command, Event, Input, Refused, RequestId};
 use framework_durable::{DurableCore, Requests, Shell};
 use membership::Member;
 use proffer_framework::Context;

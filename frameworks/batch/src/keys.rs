@@ -3,7 +3,8 @@
 //! Links to ZooKeeper are not encrypted. So the framework of a secured cluster only stores a seed, from which it
 //! derives the key with a secret of the cluster. Jobs that started before the cluster was secured keep their stored key.
 
-use batch_core::{DeriveKey, slurm::SECURED_KEY};
+use batch_api::slurm::SECURED_KEY;
+use batch_core::DeriveKey;
 use membership::Member;
 use std::sync::Arc;
 

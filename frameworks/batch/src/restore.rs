@@ -1,7 +1,8 @@
 //! Asks the master for the evidence from which the core learns of a restore.
 
 use crate::{driver::Message, term::Term};
-use batch_core::{Answer, Command, Evidence, Input, JobId, RestoreCheck, SeenTask};
+use batch_api::JobId;
+use batch_core::{Answer, Command, Evidence, Input, RestoreCheck, SeenTask};
 use framework_durable::{backup::Release, proxy::RequestError};
 use proffer_framework::operator::{Operator, OperatorError, TaskFilter};
 use proffer_proto::v1::{self, AgentState, history_service_client::HistoryServiceClient};

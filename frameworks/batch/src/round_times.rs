@@ -1,6 +1,7 @@
 //! Measures the core's scheduling rounds, because the core has no clock.
 
-use batch_core::{Batch, Statistics};
+use batch_api::Statistics;
+use batch_core::Batch;
 use framework_durable::DurableCore;
 use std::{
     sync::atomic::{AtomicU64, Ordering::Relaxed},

@@ -1,7 +1,8 @@
 //! Says which versions of secrets and configuration files jobs and schedules need, so that the cluster keeps them.
 
 use crate::{secrets::SecretStore, term::Term};
-use batch_core::{Job, spec::Source};
+use batch_api::spec::Source;
+use batch_core::Job;
 use proffer_proto::v1;
 use serde_json::json;
 use std::{
@@ -26,7 +27,7 @@ const REPEAT: Duration = Duration::from_secs(30);
 pub(crate) struct SecretHolds {
     framework: String,
     /// The latest list, with the newest job that needed each source. The lock keeps the requests in order.
-    sent: Mutex<BTreeMap<Source, batch_core::JobId>>,
+    sent: Mutex<BTreeMap<Source, batch_api::JobId>>,
     /// Whether marathon-lite may have an earlier list.
     is_at_marathon: AtomicBool,
 }
@@ -63,7 +64,7 @@ impl SecretHolds {
         }
     }
 
-    async fn tell(&self, store: &SecretStore, holds: &BTreeMap<Source, batch_core::JobId>) -> Result<(), String> {
+    async fn tell(&self, store: &SecretStore, holds: &BTreeMap<Source, batch_api::JobId>) -> Result<(), String> {
         let listed = holds.iter().map(|(source, job)| (source.to_string(), job.0)).collect();
         let request = v1::HoldSecretsRequest { framework: self.framework.clone(), holds: listed };
         let at_master = store.hold_at_master(&request).await;

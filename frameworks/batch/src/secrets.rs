@@ -8,7 +8,8 @@ use crate::{
 };
 use axum::http::{Method, StatusCode};
 use base64::{Engine, prelude::BASE64_STANDARD};
-use batch_core::{Caller, Input, Refused, SecretValues, Spec, View, spec::Source};
+use batch_api::{Spec, spec::Source};
+use batch_core::{Caller, Input, Refused, SecretValues, View};
 use membership::Member;
 use proffer_client::{
     api_address::ApiAddress,

@@ -1,10 +1,8 @@
 //! Reads the files of steps that the core asks for from the sandboxes of jobs.
 
 use crate::{driver::Message, term::Term};
-use batch_core::{
-    Input,
-    slurm::{STEP_FILE, StepFile},
-};
+use batch_api::slurm::STEP_FILE;
+use batch_core::{Input, slurm::StepFile};
 use proffer_framework::operator::{FileWanted, OperatorError};
 use std::{sync::Arc, time::Duration};
 use tokio::{

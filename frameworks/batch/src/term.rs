@@ -8,7 +8,8 @@ use crate::{
     driver::Message,
 };
 use access::Identity;
-use batch_core::{Answer, Command, DeriveKey, EndedJobs, JobId, View, policy::PolicyChange};
+use batch_api::{JobId, policy::PolicyChange};
+use batch_core::{Answer, Command, DeriveKey, EndedJobs, View};
 use framework_durable::explain::DemandExplainer;
 use proffer_framework::operator::Operator;
 use proto_types::{Role, scheduling::Subject};

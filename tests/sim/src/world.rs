@@ -80,7 +80,7 @@ pub struct World {
     pub(crate) executor_connections: u64,
     pub(crate) dead_executors: BTreeMap<ProcessId, (Life, FrameworkId, ExecutorId, String)>,
     /// The step in the sandbox of each script.
-    pub(crate) step_files: BTreeMap<proto_types::TaskId, batch_core::slurm::StepRecord>,
+    pub(crate) step_files: BTreeMap<proto_types::TaskId, batch_api::slurm::StepRecord>,
     pub(crate) ends_sent: BTreeSet<TaskKey>,
     /// Those who follow in ZooKeeper who leads.
     pub(crate) followers: BTreeMap<Host, Follower>,

@@ -2,8 +2,8 @@
 
 use crate::output::{Listed, Output, ago, polling};
 use anyhow::Result;
+use batch_api::JobSummary;
 use batch_commands::{BatchClient, BatchOption, Refusal};
-use batch_core::JobSummary;
 use clap::{Args, builder::PossibleValuesParser};
 use serde_json::Value;
 use std::process::ExitCode;

@@ -6,8 +6,8 @@ use super::{
 };
 use crate::{master_option, task::logs, usage};
 use anyhow::Result;
+use batch_api::{JobDetail, RunDetail};
 use batch_commands::BatchOption;
-use batch_core::{JobDetail, RunDetail};
 use clap::Args;
 use std::process::ExitCode;
 

@@ -2,11 +2,11 @@
 
 use crate::task::logs::{Output, reader::Screen};
 use anyhow::Result;
-use batch_commands::BatchClient;
-use batch_core::{
+use batch_api::{
     JobDetail, TaskDetail,
     listing::{Listing, Selection, State},
 };
+use batch_commands::BatchClient;
 use proffer_framework::{
     Refusal,
     operator::{FileWanted, Operator, OperatorError},

@@ -2,8 +2,8 @@
 
 use crate::{output, usage};
 use anyhow::Result;
+use batch_api::policy::{Policy, PolicyChange, PolicyEffect};
 use batch_commands::BatchOption;
-use batch_core::policy::{Policy, PolicyChange, PolicyEffect};
 use clap::{Args, Subcommand};
 use proto_types::wording;
 use std::{
@@ -122,7 +122,7 @@ fn describe(effect: &PolicyEffect, is_dry_run: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use batch_core::policy::Time;
+    use batch_api::policy::Time;
 
     #[test]
     fn the_manuals_example_is_valid_and_is_shown_as_it_is_read() {

@@ -3,8 +3,8 @@
 use super::target::find_job;
 use crate::output::{self, Output, ago};
 use anyhow::Result;
+use batch_api::{End, JobDetail, RunDetail};
 use batch_commands::{BatchClient, BatchOption};
-use batch_core::{End, JobDetail, RunDetail};
 use clap::Args;
 use proffer_client::datetime;
 use std::{collections::BTreeSet, fmt::Write, process::ExitCode};

@@ -2,8 +2,8 @@
 
 use crate::usage;
 use anyhow::Result;
+use batch_api::{JobId, JobSummary, spec::Array};
 use batch_commands::BatchClient;
-use batch_core::{JobId, JobSummary, spec::Array};
 use std::{fmt, str::FromStr};
 
 /// A job, or some elements of its array: `12`, `12_3` or `12_1-5`.
@@ -68,7 +68,7 @@ mod tests {
         let job = |id: u64, name: &str, ended_ms: Option<u64>| -> JobSummary {
             serde_json::from_value(serde_json::json!({
                 "id": id, "name": name, "user": "ann", "state": "RUNNING", "priority": 0, "submitted_ms": 1,
-                "ended_ms": ended_ms, "elements": batch_core::ElementCounts::default(),
+                "ended_ms": ended_ms, "elements": batch_api::ElementCounts::default(),
             }))
             .unwrap()
         };

@@ -3,8 +3,8 @@
 use super::target::find_job;
 use crate::{interrupts::Interrupts, output};
 use anyhow::Result;
+use batch_api::{End, JobDetail, JobId};
 use batch_commands::{BatchClient, BatchOption, with_reasons};
-use batch_core::{End, JobDetail, JobId};
 use clap::Args;
 use proffer_client::outage::Outage;
 use std::{process::ExitCode, time::Duration};

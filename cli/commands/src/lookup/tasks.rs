@@ -6,7 +6,7 @@ use super::{
 };
 use crate::job::Target;
 use anyhow::{Result, bail};
-use batch_core::{RankId, spec::Array};
+use batch_api::{RankId, spec::Array};
 use proffer_framework::operator::v1::{FrameworkRecord, TaskRecord};
 use proto_types::{
     TaskId,

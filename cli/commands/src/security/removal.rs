@@ -3,8 +3,8 @@
 use super::{call, token::withdraw::list_valid};
 use crate::{admin::reservation_list::reservations, inspect::status::has_server, master_option::MasterOption, output};
 use anyhow::{Context, Result, bail, ensure};
+use batch_api::JobSummary;
 use batch_commands::BatchClient;
-use batch_core::JobSummary;
 use clap::Args;
 use proffer_client::{
     api_address::ApiAddress,

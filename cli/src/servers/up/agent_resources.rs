@@ -87,6 +87,6 @@ mod tests {
     fn each_agent_has_room_for_a_job() {
         let whole = "cpus:2;mem:1000;disk:900".parse().unwrap();
         let share: Resources = share(&whole, &PORTS, 3, 0).parse().unwrap();
-        assert!(share.contains(&batch_core::Spec::default().resources()), "{share}");
+        assert!(share.contains(&batch_api::Spec::default().resources()), "{share}");
     }
 }

@@ -1,6 +1,6 @@
 //! Speaks HTTP to the batch framework.
 
-use batch_core::{CallerIdentity, JobId, Progress, Submitted, Update, listing::Node, spec::Array};
+use batch_api::{CallerIdentity, JobId, Progress, Submitted, Update, listing::Node, spec::Array};
 use clap::Args;
 use proffer_client::{
     api_address::ApiAddress,

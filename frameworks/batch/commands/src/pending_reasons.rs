@@ -1,7 +1,7 @@
 //! Tells a user who waits for a job why it does not start.
 
 use crate::{BatchClient, report::entry};
-use batch_core::{
+use batch_api::{
     JobId,
     listing::{Reason, Selection, State, Target},
 };

@@ -1,11 +1,11 @@
 //! The state, and what goes on when something happens.
 
 use crate::{
-    Body, ElementId, Input, Job, JobId,
+    Body, Input, Job,
     auth::users::Users,
     demands::{DemandName, Demands},
     dependencies::DependencyTracker,
-    policy::{AgentPartitions, Policy},
+    policy::AgentPartitions,
     scheduler::{
         aging::Aging, end_times::EndTimes, fair_share::Shares, kept_room::Competition, maintenance::Maintenance,
         nodes::Nodes, pacing::OfferPacing, queue::Queue,
@@ -17,6 +17,7 @@ use crate::{
     },
     tasks::{attempts::Attempt, successors::ChainProgress},
 };
+use batch_api::{ElementId, JobId, policy::Policy};
 use durable_core::{Effect, Machine, Outbox, StoreUsage};
 use imbl::{OrdMap, OrdSet};
 use proto_types::{
@@ -116,7 +117,7 @@ pub struct View {
     pub(crate) step_files: OrdMap<crate::accounting::RecordKey, crate::slurm::StepFile>,
     /// The jobs with tasks whose state has been unknown for too long.
     pub(crate) unknown_tasks: OrdMap<JobId, crate::status::problems::UnknownTasks>,
-    pub(crate) statistics: crate::Statistics,
+    pub(crate) statistics: batch_api::Statistics,
     /// The room that the jobs take which have not ended.
     pub store_usage: StoreUsage,
     /// The scripts and environments that are stored apart from their jobs. Release 0.4 cannot read them.

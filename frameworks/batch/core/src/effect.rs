@@ -1,6 +1,7 @@
 //! What the framework does.
 
-use crate::{Event, JobId, RequestId};
+use crate::{Event, RequestId};
+use batch_api::JobId;
 use durable_core::Action;
 use proto_types::{KillPolicy, OfferId, TaskId, TaskStatus, demand::Demand, reconcile::Query, scheduling::Acceptance};
 use std::time::Duration;
@@ -16,7 +17,7 @@ pub enum Body {
     Decline(Vec<OfferId>, Duration),
     Kill(Vec<TaskId>, KillPolicy),
     /// Send this to the built-in executor of an agent.
-    Control(proto_types::AgentId, crate::TaskControl),
+    Control(proto_types::AgentId, batch_api::TaskControl),
     Acknowledge(TaskStatus),
     /// Tell the master what the framework waits for.
     SetDemands(Vec<Demand>),

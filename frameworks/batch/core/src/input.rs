@@ -1,11 +1,7 @@
 //! What the framework reacts to.
 
-use crate::{
-    Caller, JobId, RestoreCheck, Spec, Update,
-    policy::{AgentPartitions, PolicyChange},
-    slurm::StepReport,
-    spec::Array,
-};
+use crate::{Caller, RestoreCheck, policy::AgentPartitions};
+use batch_api::{JobId, Spec, Update, policy::PolicyChange, slurm::StepReport, spec::Array};
 use proto_types::{AgentId, SchedulerEvent};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -28,7 +24,7 @@ pub enum Input {
     /// The archive has these jobs of [`crate::View::to_archive`].
     Archived(Vec<Arc<crate::Job>>),
     /// The steps in one of [`crate::View::step_files`]. Empty: it has none, or cannot be read.
-    StepFile(crate::accounting::RecordKey, Vec<crate::slurm::StepRecord>),
+    StepFile(crate::accounting::RecordKey, Vec<batch_api::slurm::StepRecord>),
     /// The partitions that the cluster's agents define, by the master's list.
     AgentPartitions(AgentPartitions),
     /// The master's list of agents. Offers don't show those that other frameworks fill.

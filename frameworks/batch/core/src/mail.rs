@@ -1,8 +1,8 @@
 //! Decides which mail a job causes, and writes it. A mail is sent once the change behind it is stored, and at most once.
 
-use crate::{
-    Batch, Body, Element, ElementId, End, Job, Outcome, Phase,
-    node_states::one_line,
+use crate::{Batch, Body, Element, Job, Phase, node_states::one_line};
+use batch_api::{
+    ElementId, End, Outcome,
     slurm::{CLUSTER, hostlist},
     spec::MailType,
 };

@@ -1,20 +1,18 @@
 //! The values of jobs' secrets and configuration files. They are only in memory: each leader fetches them again, and a job
 //! stays out of the queue until it has them.
 
-use crate::{
-    Batch, Caller, Job, JobId, Refused, Spec, View,
+use crate::{Batch, Caller, Job, Refused, View};
+use access::{Forbidden, Identity, Permission};
+use batch_api::{
+    JobId, SECRET_VARIABLES, Spec,
     spec::{InvalidSpec, Source},
 };
-use access::{Forbidden, Identity, Permission};
 use proto_types::{
     scheduling::ACCEPT_BYTES_MAX,
     task::{ARGUMENT_BYTES_MAX, Command, Uri},
     weight::BATCH_MAX,
 };
 use std::{collections::BTreeMap, fmt, sync::Arc};
-
-/// Lists the variables that come from secrets, so that a job does not pass them on to the jobs that it submits.
-pub const SECRET_VARIABLES: &str = "PROFFER_SECRET_VARIABLES";
 
 /// The values of one job, by their sources.
 #[derive(Clone, Default, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Finds the largest pilot that Slurm accepts. `sinfo` shows neither reserved cores nor the limits of a QOS.
 
 use anyhow::Result;
-use batch_core::listing::Amounts;
+use batch_api::listing::Amounts;
 
 /// The master does not offer less memory than this.
 pub(super) const MEM_MIN: u64 = 64;

@@ -7,7 +7,7 @@ use super::{
 };
 use access::{Permission, Permissions};
 use anyhow::{Context, Result, ensure};
-use batch_core::listing::Amounts;
+use batch_api::listing::Amounts;
 use proffer_framework::operator::{Operator, v1};
 use proto_types::{AgentInfo, ResourceName};
 use std::collections::BTreeMap;

@@ -15,11 +15,11 @@ mod submission;
 mod supervisor;
 
 use anyhow::{Context, Result};
-use batch_commands::BatchOption;
-use batch_core::{
+use batch_api::{
     pilots::{OWNER_ATTRIBUTE, PILOTS_MAX, USER_ATTRIBUTE},
     policy::Time,
 };
+use batch_commands::BatchOption;
 use clap::{Args, value_parser};
 use proffer_client::exit::Usage;
 use proffer_server::shutdown::Requests;

@@ -1,6 +1,6 @@
 //! The names by which pilots are recognised.
 
-use batch_core::listing::Amounts;
+use batch_api::listing::Amounts;
 use proffer_client::secrets;
 use std::fmt;
 

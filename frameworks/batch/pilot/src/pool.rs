@@ -1,6 +1,6 @@
 //! Decides which pilots to stop, and when another may be submitted. It has no clock and runs no commands.
 
-use batch_core::{
+use batch_api::{
     listing::Amounts,
     pilots::{EmptyPilot, PilotPlan},
 };

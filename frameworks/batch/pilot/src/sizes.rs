@@ -1,6 +1,6 @@
 //! The largest pilots that the nodes of a partition allow.
 
-use batch_core::{listing::Amounts, pilots::PILOTS_MAX};
+use batch_api::{listing::Amounts, pilots::PILOTS_MAX};
 use std::{cmp::Reverse, collections::BTreeMap};
 
 /// The columns of `sinfo` that [`of_nodes`] reads.

@@ -2,7 +2,7 @@
 
 use super::{name::Name, sizes::SINFO_FORMAT};
 use anyhow::{Context, Result, anyhow, ensure};
-use batch_core::policy::Time;
+use batch_api::policy::Time;
 use std::{
     ffi::OsString,
     os::unix::fs::MetadataExt,

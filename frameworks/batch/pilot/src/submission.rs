@@ -11,7 +11,7 @@ use super::{
 };
 use crate::usage;
 use anyhow::{Context, Result};
-use batch_core::{
+use batch_api::{
     listing::Amounts,
     pilots::{OWNER_ATTRIBUTE, USER_ATTRIBUTE},
 };

@@ -10,12 +10,12 @@ use super::{
     submission::{Submission, amounts, unix_user},
 };
 use anyhow::{Context, Result, bail};
-use batch_commands::BatchClient;
-use batch_core::{
+use batch_api::{
     CallerIdentity,
     listing::Amounts,
     pilots::{PilotPlan, PilotRequest},
 };
+use batch_commands::BatchClient;
 use proffer_client::datetime::now;
 use proffer_framework::operator::Operator;
 use proto_types::wording::{count, span};

@@ -3,11 +3,8 @@
 use super::Accounting;
 use crate::{api::Failure, term::Term};
 use axum::http::StatusCode;
-use batch_core::{
-    Caller, View,
-    accounting::{Record, UsageSum},
-    listing::Selection,
-};
+use batch_api::{accounting::UsageSum, listing::Selection};
+use batch_core::{Caller, View, accounting::Record};
 use framework_durable::now;
 use history::{JobFilter, JobNumber, JobRecord, JobUsage};
 use std::{ops::Range, time::Duration};
@@ -83,7 +80,7 @@ impl Accounting {
             return Err(Unread::TooMany(why));
         }
         records.retain(|record| {
-            let job = batch_core::JobId(record.job);
+            let job = batch_api::JobId(record.job);
             all_attempts || view.restore.has_restored(job) || !view.has_job(job, record.submitted_ms)
         });
         Ok(records)

@@ -2,11 +2,14 @@
 
 use super::{Accounting, PAUSE};
 use crate::{driver::Message, term::Term};
-use batch_core::{
-    Input, Outcome, UsagePeriod,
-    accounting::{Record, RecordKey},
+use batch_api::{
+    Outcome,
     listing::{Amounts, Reason, State},
     policy::Policy,
+};
+use batch_core::{
+    Input, UsagePeriod,
+    accounting::{Record, RecordKey},
 };
 use framework_durable::now;
 use history::JobRecord;
@@ -137,7 +140,7 @@ mod tests {
 
     #[test]
     fn large_records_take_several_transactions_and_none_is_skipped() {
-        let key = RecordKey { job: batch_core::JobId(1), index: None, attempt: 0, end_ms: 0 };
+        let key = RecordKey { job: batch_api::JobId(1), index: None, attempt: 0, end_ms: 0 };
         let record = JobRecord { body: "x".repeat(BYTES_MAX / 2), ..JobRecord::default() };
         let mut records = std::iter::repeat_n((key, record), 3);
         assert_eq!([(); 3].map(|()| next_batch(&mut records).0.len()), [2, 1, 0]);

@@ -15,7 +15,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{get, post},
 };
-use batch_core::{
+use batch_api::{
     accounting::{AccountingListing, UsageSum},
     listing::Selection,
 };

@@ -2,7 +2,8 @@
 
 use access::Forbidden;
 use axum::{extract::Request, middleware::Next, response::Response};
-use batch_core::{Job, JobId, Refused, View};
+use batch_api::JobId;
+use batch_core::{Job, Refused, View};
 use proffer_server::gate::Caller;
 
 /// Names a job as the object of a request.

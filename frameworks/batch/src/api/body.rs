@@ -5,7 +5,8 @@ use axum::{
     body::{Body, Bytes},
     http::StatusCode,
 };
-use batch_core::{Refused, listing::Selection, spec::Array};
+use batch_api::{listing::Selection, spec::Array};
+use batch_core::Refused;
 use proffer_server::body::{self, Limit};
 use serde::{Deserialize, de::DeserializeOwned};
 
@@ -71,7 +72,7 @@ pub(super) async fn selection(body: Body) -> Result<Selection, Failure> {
 mod tests {
     use super::*;
     use axum::response::IntoResponse;
-    use batch_core::Spec;
+    use batch_api::Spec;
     use serde_json::json;
 
     #[tokio::test]

@@ -9,7 +9,8 @@ use axum::{
     middleware::Next,
     response::Response,
 };
-use batch_core::{Caller, CallerIdentity, Command, UnixUser};
+use batch_api::CallerIdentity;
+use batch_core::{Caller, Command, UnixUser};
 use nix::unistd::{Uid, User};
 use proffer_server::{gate, serve::PeerUser};
 use std::sync::Arc;

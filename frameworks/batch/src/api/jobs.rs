@@ -13,9 +13,8 @@ use axum::{
     extract::{Path, Query},
     http::StatusCode,
 };
-use batch_core::{
-    ANONYMOUS, Answer, Command, Job, JobDetail, JobId, JobSummary, Outcome, Spec, Submitted, View, spec::Array,
-};
+use batch_api::{ANONYMOUS, JobDetail, JobId, JobSummary, Outcome, Spec, Submitted, spec::Array};
+use batch_core::{Answer, Command, Job, View};
 use framework_durable::now;
 use history::ArchiveFilter;
 use proffer_framework::Subject;
@@ -342,7 +341,7 @@ pub(crate) async fn release(
 
 fn holding(job: JobId, part: Part, is_held: bool) -> Command {
     match part.elements {
-        Some(elements) => Command::Update { job, update: Box::new(batch_core::Update::of_hold(elements, is_held)) },
+        Some(elements) => Command::Update { job, update: Box::new(batch_api::Update::of_hold(elements, is_held)) },
         None if is_held => Command::Hold(job),
         None => Command::Release(job),
     }

@@ -8,10 +8,8 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
-use batch_core::{
-    Caller, Job, View,
-    listing::{Listing, Selection, admits_job},
-};
+use batch_api::listing::{Listing, Selection};
+use batch_core::{Caller, Job, View, listing::admits_job};
 use framework_durable::now;
 use history::ArchiveFilter;
 use std::{sync::Arc, time::Duration};

@@ -7,10 +7,11 @@ use super::{
 };
 use crate::{agents::Agent, term::Term};
 use axum::{Extension, Json, body::Body};
-use batch_core::{
-    Command, NodeChange, NodeUpdate, View,
+use batch_api::{
+    NodeUpdate,
     listing::{Amounts, Node, NodeReason, NodeState},
 };
+use batch_core::{Command, NodeChange, View};
 use proffer_proto::{convert::resources_from_wire, v1::AgentState};
 use proto_types::{
     ResourceName, Resources,

@@ -4,7 +4,7 @@ use super::{
     jobs::{Detail, Filter, Part, Priority, Submitter},
     progress::ProgressQuery,
 };
-use batch_core::{
+use batch_api::{
     CallerIdentity, JobDetail, JobSummary, Progress, Spec, StartEstimate, Submitted, Update,
     listing::{Listing, Node, PriorityRow, Selection, ShareRow},
     pilots::{PilotPlan, PilotRequest},
@@ -33,7 +33,7 @@ pub fn openapi() -> Description {
         .answer::<CallerIdentity>(200, "The caller.");
     route(api, "GET /v1/nodes", "Lists the agents and their resources.").answer_with(200, "The agents.", nodes);
     change(api, "POST /v1/nodes/update", "Takes agents out of service, or returns them. `elements` counts the agents.")
-        .body::<batch_core::NodeUpdate>();
+        .body::<batch_api::NodeUpdate>();
     route(api, "GET /v1/jobs", "Lists jobs.").query::<Filter>().answer_with(200, "The jobs that match.", jobs);
     route(api, "POST /v1/jobs", "Submits a job.")
         .query::<Submitter>()
@@ -73,7 +73,7 @@ pub fn openapi() -> Description {
         "The waiting jobs.",
         priorities,
     );
-    let statistics = api.schema::<batch_core::Statistics>();
+    let statistics = api.schema::<batch_api::Statistics>();
     route(api, "GET /v1/statistics", "Counts the leader's jobs and rounds.").answer_with(
         200,
         "The counts.",

@@ -3,7 +3,7 @@
 use super::{Failure, body, caller::Identified};
 use crate::term::Term;
 use axum::{Extension, Json, body::Body, http::StatusCode};
-use batch_core::pilots::{PilotPlan, PilotRequest};
+use batch_api::pilots::{PilotPlan, PilotRequest};
 use framework_durable::now;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;

@@ -3,10 +3,11 @@
 use super::{Failure, body, caller::Identified, jobs::LeaderTerm, openapi::route};
 use crate::{driver::Message, term::Term};
 use axum::{Extension, Json, body::Body, http::StatusCode};
-use batch_core::{
-    Command, Input, Spec,
-    policy::{AgentPartitions, PolicyChange, PolicyEffect, PolicyState},
+use batch_api::{
+    Spec,
+    policy::{PolicyChange, PolicyEffect, PolicyState},
 };
+use batch_core::{Command, Input, policy::AgentPartitions};
 use framework_durable::now;
 use proffer_server::openapi::Description;
 use std::time::Duration;

@@ -6,7 +6,8 @@ use axum::{
     Extension, Json,
     extract::{Path, Query},
 };
-use batch_core::{Job, JobId, Progress, Submitted};
+use batch_api::{JobId, Progress, Submitted};
+use batch_core::Job;
 use serde::Deserialize;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout_at};

@@ -3,10 +3,8 @@
 use super::{Failure, caller::Identified};
 use crate::term::Term;
 use axum::{Extension, Json, http::StatusCode};
-use batch_core::{
-    Caller, View,
-    listing::{PriorityRow, ShareRow},
-};
+use batch_api::listing::{PriorityRow, ShareRow};
+use batch_core::{Caller, View};
 use framework_durable::now;
 use proto_types::Now;
 use std::sync::Arc;

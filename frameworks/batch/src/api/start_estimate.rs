@@ -7,7 +7,8 @@ use super::{
 };
 use crate::{agents::Agent, problem_detector};
 use axum::{Extension, Json, body::Body, extract::Query, http::StatusCode};
-use batch_core::{Answer, Command, FreeAgent, StartEstimate};
+use batch_api::StartEstimate;
+use batch_core::{Answer, Command, FreeAgent};
 use framework_durable::now;
 use proffer_proto::{
     convert::resources_from_wire,

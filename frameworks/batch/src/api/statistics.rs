@@ -2,7 +2,7 @@
 
 use super::{Failure, caller::Identified, jobs::LeaderTerm};
 use axum::{Extension, Json};
-use batch_core::Statistics;
+use batch_api::Statistics;
 
 pub(super) async fn show(
     Extension(term): LeaderTerm,

@@ -5,7 +5,8 @@ use super::{
     jobs::{JsonResult, LeaderTerm, change},
 };
 use axum::{Extension, body::Body, extract::Path, http::StatusCode};
-use batch_core::{CallerIdentity, Command, JobId, View, slurm::StepReport};
+use batch_api::{CallerIdentity, JobId, slurm::StepReport};
+use batch_core::{Command, View};
 use proffer_server::body::Limit;
 
 /// A report proves itself with a key in its body, so everybody can have one parsed.

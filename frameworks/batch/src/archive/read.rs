@@ -5,7 +5,8 @@
 use super::Archive;
 use crate::api::Failure;
 use axum::http::StatusCode;
-use batch_core::{Command, Job, JobId, PackedJob, View};
+use batch_api::JobId;
+use batch_core::{Command, Job, PackedJob, View};
 use framework_durable::now;
 use history::{ArchiveFilter, ArchivedJob};
 use std::{fmt::Display, sync::Arc};

@@ -1,7 +1,7 @@
 //! Reads a running job's agents and key from its environment.
 
 use crate::Error;
-use batch_core::slurm::{STEP_HOSTS, STEP_KEY, SUPERVISED, Variables, hostlist};
+use batch_api::slurm::{STEP_HOSTS, STEP_KEY, SUPERVISED, Variables, hostlist};
 
 /// The agents of a running job, and the key to them.
 #[derive(Debug, Clone)]

@@ -8,7 +8,7 @@ use crate::{
         wire::{self, Kind},
     },
 };
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use std::time::Duration;
 use tokio::time::timeout;
 

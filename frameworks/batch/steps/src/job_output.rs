@@ -13,7 +13,7 @@ use crate::{
     supervisor::{exit_with_status, open_output},
     symlinks,
 };
-use batch_core::{
+use batch_api::{
     Redirection,
     slurm::{SCRIPT, SCRIPT_JOB, TerminationReport, Variables},
 };

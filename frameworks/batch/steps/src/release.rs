@@ -7,7 +7,7 @@ use crate::{
     Allocation,
     protocol::{messages::Operation, wire},
 };
-use batch_core::{
+use batch_api::{
     CLOCK_TOLERANCE_MS,
     slurm::{Release, TerminationReport, Variables},
 };

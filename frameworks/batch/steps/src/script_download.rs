@@ -1,7 +1,7 @@
 //! Downloads a script that is too long for a variable from the batch framework.
 
 use crate::{Error, process::inherited};
-use batch_core::slurm::{SCRIPT_JOB, Variables};
+use batch_api::slurm::{SCRIPT_JOB, Variables};
 use proffer_client::{
     api_address::ApiAddress,
     discovery::{Discovery, Instances, Store, Wanted},

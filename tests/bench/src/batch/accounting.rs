@@ -6,7 +6,8 @@ use crate::harness::{
     figures::{Figures, median},
 };
 use anyhow::{Context, Result};
-use batch_core::{JobId, accounting::Record};
+use batch_api::JobId;
+use batch_core::accounting::Record;
 use e2e::{cluster::running::Running, roles::batch::Batch, wait::until};
 use history::{JobFilter, JobRecord, JobStore};
 use std::time::Instant;

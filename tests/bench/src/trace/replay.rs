@@ -2,10 +2,11 @@
 
 use super::workload::{Recorded, Workload};
 use anyhow::{Context, Result, ensure};
-use batch_core::{
-    Batch, Body, Command, Config, Input, RankId, RequestId, Spec, Starts,
+use batch_api::{
+    RankId, Spec, Starts,
     policy::{Policy, PolicyChange, Qos},
 };
+use batch_core::{Batch, Body, Command, Config, Input, RequestId};
 use durable_core::{Effect, Machine};
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, ResourceName, Resources, Role, SchedulerEvent, TaskId,

@@ -45,7 +45,7 @@ impl Workload {
         }
         let cpus = header.or_else(|| jobs.iter().map(|job| job.cpus).max()).unwrap_or(0);
         ensure!(cpus <= CPUS_MAX, "the log's cluster has {cpus} CPUs, and at most {CPUS_MAX} can be replayed");
-        jobs.retain(|job| job.cpus <= cpus.min(batch_core::spec::TASKS_MAX));
+        jobs.retain(|job| job.cpus <= cpus.min(batch_api::spec::TASKS_MAX));
         jobs.sort_by_key(|job| job.submitted);
         let first = jobs.first().context("the log has no job that can be replayed")?.submitted;
         jobs.iter_mut().for_each(|job| job.submitted -= first);

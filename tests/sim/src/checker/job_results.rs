@@ -2,7 +2,8 @@
 
 use super::{Checker, invariants::Invariant};
 use crate::{kernel::hosts::SchedulerIndex, world::World};
-use batch_core::{CLOCK_TOLERANCE_MS, Element, Ending, Input, Job, Outcome, RankId, View};
+use batch_api::{CLOCK_TOLERANCE_MS, Ending, Outcome, RankId};
+use batch_core::{Element, Input, Job, View};
 use proto_types::{SchedulerEvent, TaskId, TaskState, TaskStatus, status::Reason};
 use std::collections::BTreeMap;
 

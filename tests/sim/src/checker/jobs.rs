@@ -2,10 +2,8 @@
 
 use super::{Checker, invariants::Invariant, job_results::shows_success};
 use crate::{agents::executors::PLAN_VARIABLE, durable::users::policy::is_preemptible, world::World};
-use batch_core::{
-    Answer, Body, Command, ElementId, Input, JobId, Outcome, RankId, RequestId, RestoreCheck, Spec, View,
-    spec::Condition,
-};
+use batch_api::{ElementId, JobId, Outcome, RankId, Spec, spec::Condition};
+use batch_core::{Answer, Body, Command, Input, RequestId, RestoreCheck, View};
 use proto_types::{SchedulerEvent, TaskId, TaskState, status::Reason};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,10 +1,11 @@
 //! The invariants of the batch framework's policy. The checker counts with its own copy of the policy.
 
 use super::{Checker, invariants::Invariant};
-use batch_core::{
-    Job, JobId, RankId, View,
+use batch_api::{
+    JobId, RankId,
     policy::{Limits, Policy},
 };
+use batch_core::{Job, View};
 use proto_types::{ResourceName, TaskId, TaskInfo};
 use std::{
     collections::{BTreeMap, BTreeSet},

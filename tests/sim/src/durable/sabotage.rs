@@ -1,7 +1,9 @@
 //! The sabotage switches of marathon-lite and the batch framework, and the worlds in which they matter.
 
-use super::users::policy::{WIDE_CPUS, is_preemptible};
-use super::users::stack::{DATABASE, MIGRATION};
+use super::users::{
+    policy::{WIDE_CPUS, is_preemptible},
+    stack::{DATABASE, MIGRATION},
+};
 use crate::{
     faults::FaultKind,
     sabotage::Switch,
@@ -9,7 +11,8 @@ use crate::{
     settings::Settings,
     world::World,
 };
-use batch_core::{RestoreCheck, policy::Limits};
+use batch_api::policy::Limits;
+use batch_core::RestoreCheck;
 use docker_front_core::NodeReport;
 use durable_core::{Effect, RESTORED_KEY};
 use marathon_lite_core::{

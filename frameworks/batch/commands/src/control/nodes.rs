@@ -2,7 +2,7 @@
 
 use super::scontrol::keyword;
 use crate::{BatchClient, Failure, outage::Call, report::nodes};
-use batch_core::{NodeUpdate, WantedState, slurm::hostlist};
+use batch_api::{NodeUpdate, WantedState, slurm::hostlist};
 use reqwest::Method;
 use serde_json::Value;
 

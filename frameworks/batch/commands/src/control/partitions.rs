@@ -14,7 +14,7 @@ use crate::{
         partitions::{self, Group},
     },
 };
-use batch_core::policy::{ALL_AGENTS, Partition, Policy, Reservation};
+use batch_api::policy::{ALL_AGENTS, Partition, Policy, Reservation};
 
 const PARTITION: &str = "PartitionName";
 const RESERVATION: &str = "ReservationName";
@@ -129,7 +129,7 @@ impl Request {
         let mut one = match (policy.partitions.remove(name), listed.filter(|_| verb == Verb::Update)) {
             _ if verb == Verb::Delete => return Ok(()),
             // No attribute names the agents of `main`, and it must keep them.
-            (None, Some(Group { partition, nodes, .. })) if name == batch_core::slurm::PARTITION => {
+            (None, Some(Group { partition, nodes, .. })) if name == batch_api::slurm::PARTITION => {
                 let agents = if partition.default { ALL_AGENTS.to_owned() } else { nodes::host_list(nodes) };
                 Partition { agents: Some(agents), default: true, ..Partition::default() }
             }

@@ -13,7 +13,7 @@ use crate::{
         partitions::Group,
     },
 };
-use batch_core::{
+use batch_api::{
     listing::{Amounts, Node, Selection, State},
     policy::{ALL_AGENTS, Reservation, lists_host},
 };

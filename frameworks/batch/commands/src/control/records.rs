@@ -8,7 +8,7 @@ use crate::{
         nodes,
     },
 };
-use batch_core::{
+use batch_api::{
     listing::{Amounts, Node},
     slurm::hostlist,
 };

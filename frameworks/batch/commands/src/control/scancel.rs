@@ -10,7 +10,7 @@ use crate::{
         users,
     },
 };
-use batch_core::{
+use batch_api::{
     JobId, Update,
     listing::{Part, Selection, State},
 };

@@ -16,7 +16,7 @@ use crate::{
         entry::{self, INVALID_JOB},
     },
 };
-use batch_core::{
+use batch_api::{
     JobDetail, JobId, Progress,
     listing::{State, Target},
 };

@@ -15,7 +15,7 @@ use crate::{
         step_records,
     },
 };
-use batch_core::{
+use batch_api::{
     JobId,
     listing::{Period, RECENT_SECONDS, Selection, Target},
     slurm::{CLUSTER, hostlist},

@@ -11,7 +11,7 @@ use crate::{
         values::{Gres, Mebibytes, NodeCount, TimeLimit},
     },
 };
-use batch_core::{Resize, Update};
+use batch_api::{Resize, Update};
 use std::{num::NonZeroU32, str::FromStr};
 
 /// The settings, in the order in which abbreviations match them.

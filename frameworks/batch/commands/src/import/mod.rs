@@ -9,7 +9,7 @@ use crate::{
         setting::{Operator, Rejected, Setting, items},
     },
 };
-use batch_core::{
+use batch_api::{
     policy::{ENTRIES_MAX, HOSTS_MAX, KILL_WAIT_SECONDS, MpiDefault, Partition, PartitionState, Policy, Time},
     slurm::hostlist,
 };

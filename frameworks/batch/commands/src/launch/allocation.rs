@@ -1,7 +1,7 @@
 //! Jobs that last as long as the `srun` or `salloc` that has asked for them.
 
 use crate::{BatchClient, Failure, JobOptions, OptionName, Submission, options::Tool, with_reasons};
-use batch_core::{JobId, Progress, slurm::Variables};
+use batch_api::{JobId, Progress, slurm::Variables};
 use batch_steps::{Allocation, control::Hold, process::inherited};
 use reqwest::Method;
 use serde_json::Value;

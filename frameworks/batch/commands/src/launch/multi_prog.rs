@@ -1,7 +1,7 @@
 //! The file of `srun --multi-prog`: lines of ranks and their command, such as `1-3 worker %t`.
 
 use crate::Failure;
-use batch_core::spec::{Array, InvalidArray, TASKS_MAX};
+use batch_api::spec::{Array, InvalidArray, TASKS_MAX};
 
 #[derive(Debug, thiserror::Error)]
 enum InvalidFile {

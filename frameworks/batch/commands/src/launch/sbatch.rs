@@ -1,7 +1,7 @@
 //! `sbatch`.
 
 use crate::{BatchClient, Failure, OptionName, Submission, failure::print, options::Tool, with_reasons};
-use batch_core::{Progress, spec::SCRIPT_BYTES_MAX};
+use batch_api::{Progress, spec::SCRIPT_BYTES_MAX};
 use batch_steps::process::inherited;
 use std::{
     fs::File,

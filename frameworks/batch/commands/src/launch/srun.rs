@@ -12,7 +12,7 @@ use crate::{
     report::entry::INVALID_JOB,
     submission::{self, GpuRequest, Order},
 };
-use batch_core::{
+use batch_api::{
     JobId, Progress,
     slurm::{STEP_KEY, Variables},
 };

@@ -8,7 +8,7 @@ use crate::{
     },
     submission::{GpuRequest, distribution, hosts},
 };
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use batch_steps::{Allocation, protocol::messages::StepRequest};
 
 /// The variable that the tasks of a step have if that step reserves cpus.

@@ -11,7 +11,7 @@ pub(crate) use parser::Tool;
 pub use table::OptionName;
 
 use crate::Failure;
-use batch_core::slurm::{CLUSTER, Variables};
+use batch_api::slurm::{CLUSTER, Variables};
 use std::{fmt::Display, num::NonZeroU32, str::FromStr};
 
 /// Options in the order of their precedence: the last one counts.

@@ -1,6 +1,6 @@
 //! Parses the values of options, such as time limits, memory sizes, GPUs and signals, in Slurm's notations too.
 
-use batch_core::slurm::Warning;
+use batch_api::slurm::Warning;
 use nix::sys::signal::Signal;
 use std::{collections::BTreeMap, str::FromStr, time::Duration};
 

@@ -2,7 +2,7 @@
 
 use super::setting::{Rejected, Setting, items};
 use crate::{options::values::Mebibytes, report::format::notation::Units};
-use batch_core::policy::{Limits, Policy};
+use batch_api::policy::{Limits, Policy};
 
 /// The settings for all jobs of an account, a user or a QOS together, and for each of these jobs.
 pub(crate) const GROUP: [&str; 12] = [

@@ -6,7 +6,7 @@ pub(crate) mod reservation;
 pub(crate) mod setting;
 
 use crate::{BatchClient, Failure, Refusal};
-use batch_core::policy::{Policy, PolicyChange, PolicyEffect, PolicyState};
+use batch_api::policy::{Policy, PolicyChange, PolicyEffect, PolicyState};
 use reqwest::Method;
 
 /// How often a change is tried while others change the policy too. In each round, one of them succeeds.

@@ -1,7 +1,7 @@
 //! The settings of a partition, as `scontrol` and `slurm.conf` write them.
 
 use super::setting::{Operator, Rejected, Setting};
-use batch_core::policy::{Partition, PartitionState, PreemptMode, Preemption, Time};
+use batch_api::policy::{Partition, PartitionState, PreemptMode, Preemption, Time};
 
 const NAMES: [&str; 12] = [
     "Nodes",

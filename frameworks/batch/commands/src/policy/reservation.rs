@@ -2,7 +2,7 @@
 
 use super::setting::{Operator, Rejected, Setting, items};
 use crate::options::begin::Begin;
-use batch_core::policy::{Reservation, UtcTime};
+use batch_api::policy::{Reservation, UtcTime};
 
 const NAMES: [&str; 7] = ["StartTime", "EndTime", "Duration", "Nodes", "Users", "Accounts", "Flags"];
 

@@ -1,7 +1,7 @@
 //! One `NAME=VALUE` of `scontrol`, `sacctmgr` or `slurm.conf`.
 
 use crate::{Failure, options::values::TimeLimit};
-use batch_core::{
+use batch_api::{
     policy::{ALL_AGENTS, Time},
     slurm::hostlist,
 };

@@ -1,7 +1,7 @@
 //! Reads the command lines and filters of the commands that list and control jobs.
 
 use crate::Failure;
-use batch_core::{
+use batch_api::{
     listing::{State, Target},
     slurm::hostlist,
 };

@@ -5,7 +5,7 @@ use super::{
     users::{self, Identity},
 };
 use crate::{BatchClient, Failure, Refusal};
-use batch_core::{
+use batch_api::{
     JobId, Outcome, Progress, ResourceUsage,
     listing::{Amounts, Details, Listing, Part, Reason, Request, Row, Selection, State, Target, ranges},
     slurm::{PARTITION, STEP_KEY, hostlist},

@@ -2,7 +2,7 @@
 
 use super::{entry::outdated, format::layout::natural};
 use crate::{BatchClient, Failure};
-use batch_core::{
+use batch_api::{
     listing::{Node, NodeState},
     slurm::{PARTITION, hostlist},
 };
@@ -101,7 +101,7 @@ pub(crate) fn states(node: &Node) -> Vec<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use batch_core::listing::Amounts;
+    use batch_api::listing::Amounts;
 
     #[test]
     fn attributes_are_features_and_custom_resources_are_gres() {

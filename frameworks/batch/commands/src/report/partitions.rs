@@ -2,7 +2,7 @@
 
 use super::nodes;
 use crate::{BatchClient, Failure};
-use batch_core::{
+use batch_api::{
     listing::Node,
     policy::{Partition, Policy},
     slurm::PARTITION,

@@ -6,7 +6,7 @@ use super::{
     format::{json, notation},
 };
 use crate::{BatchClient, Failure, failure::print};
-use batch_core::Statistics;
+use batch_api::Statistics;
 use clap::Parser;
 use reqwest::Method;
 use serde_json::Value;

@@ -10,7 +10,7 @@ use super::{
     sacct::fetch,
 };
 use crate::{Failure, failure::print};
-use batch_core::{
+use batch_api::{
     listing::{Selection, State, Target},
     slurm::CLUSTER,
 };

@@ -7,7 +7,7 @@ use super::{
     users,
 };
 use crate::{BatchClient, Failure, failure::print};
-use batch_core::{
+use batch_api::{
     listing::PriorityRow,
     slurm::{CLUSTER, PARTITION},
 };

@@ -7,7 +7,7 @@ use super::{
     users,
 };
 use crate::{BatchClient, Failure, failure::print};
-use batch_core::{listing::ShareRow, slurm::CLUSTER};
+use batch_api::{listing::ShareRow, slurm::CLUSTER};
 use clap::Parser;
 use reqwest::Method;
 

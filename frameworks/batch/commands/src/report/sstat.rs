@@ -9,7 +9,7 @@ use super::{
     },
 };
 use crate::{BatchClient, Failure, failure::print, outage::Call};
-use batch_core::slurm::hostlist;
+use batch_api::slurm::hostlist;
 use batch_steps::protocol::messages::Usage;
 use clap::Parser;
 use std::collections::BTreeMap;

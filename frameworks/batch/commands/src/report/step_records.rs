@@ -7,7 +7,7 @@ use super::{
     steps::{Named, StepEntry},
 };
 use crate::{BatchClient, Failure};
-use batch_core::listing::{Selection, State};
+use batch_api::listing::{Selection, State};
 
 /// The lines of each running step that an id means, or of all.
 pub(crate) async fn fetch(client: &BatchClient, id: Option<&str>) -> Result<Vec<Vec<String>>, Failure> {

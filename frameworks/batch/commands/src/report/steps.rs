@@ -9,7 +9,7 @@ use super::{
     },
 };
 use crate::{BatchClient, Failure};
-use batch_core::{
+use batch_api::{
     Outcome, ResourceUsage,
     listing::{Amounts, Run, Selection, State},
     slurm::{CLUSTER, StepRecord},

@@ -2,7 +2,7 @@
 
 use super::arguments::items;
 use crate::{BatchClient, Refusal, submission::whoami};
-use batch_core::{ANONYMOUS, CallerIdentity};
+use batch_api::{ANONYMOUS, CallerIdentity};
 use nix::unistd::{Gid, Group, Uid, User};
 use std::{
     cell::RefCell,

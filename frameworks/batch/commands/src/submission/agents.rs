@@ -5,7 +5,7 @@ use crate::{
     Failure, JobOptions, OptionName,
     options::{Given, Origin, values::NodeCount},
 };
-use batch_core::{slurm::hostlist, spec::NodeConstraint};
+use batch_api::{slurm::hostlist, spec::NodeConstraint};
 use std::collections::BTreeSet;
 
 /// The attribute with the model of an agent's GPUs. An agent without it counts as having any model.

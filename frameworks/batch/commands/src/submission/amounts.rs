@@ -12,7 +12,7 @@ use crate::{
         values::{Gpus, Gres, Mebibytes, NodeCount},
     },
 };
-use batch_core::{
+use batch_api::{
     Spec,
     slurm::{GpuSpread, Memory},
 };

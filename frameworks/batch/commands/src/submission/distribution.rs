@@ -2,7 +2,7 @@
 
 use super::agents::host_list;
 use crate::{Failure, JobOptions, OptionName};
-use batch_core::slurm::{Variables, hostlist};
+use batch_api::slurm::{Variables, hostlist};
 use std::{collections::BTreeMap, num::NonZeroU32};
 
 /// The variable with a file that lists the host of each task.

@@ -2,7 +2,7 @@
 
 use super::{Order, whoami};
 use crate::{Failure, JobOptions, OptionName, options::values::Mebibytes};
-use batch_core::{Spec, slurm::Variables};
+use batch_api::{Spec, slurm::Variables};
 
 /// Proffer's variables that describe the cluster, not a task.
 const OF_THE_CLUSTER: [&str; 3] = ["PROFFER_MASTER", "PROFFER_BATCH", "PROFFER_MARATHON"];

@@ -23,7 +23,7 @@ use crate::{
     outage::Call,
     report::{arguments::plain_failure, format::notation::moment},
 };
-use batch_core::{
+use batch_api::{
     ANONYMOUS, CallerIdentity, JobId, SECRET_VARIABLES, Spec, StartEstimate, Starts, Submitted,
     slurm::{PARTITION, Variables, hostlist, is_credential},
 };
@@ -178,7 +178,7 @@ impl Submission {
         let mut body = body.unwrap_or_default();
         // An owner's id and a container have no login.
         if body["run_as"] != access::OWNER && self.spec.docker.is_none() {
-            body["login"] = serde_json::json!(batch_core::Login::from(proffer_framework::own_login()));
+            body["login"] = serde_json::json!(batch_api::Login::from(proffer_framework::own_login()));
         }
         Ok((user.unwrap_or_else(|| ANONYMOUS.to_owned()), body))
     }

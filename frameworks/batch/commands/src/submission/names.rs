@@ -1,7 +1,7 @@
 //! Checks the names of hosts and custom resources against the cluster's agents.
 
 use crate::{BatchClient, Refusal};
-use batch_core::{Spec, listing::Node, slurm::hostlist};
+use batch_api::{Spec, listing::Node, slurm::hostlist};
 use std::collections::BTreeSet;
 
 /// Refuses a job that names something unknown. Returns a note if the agents cannot be listed.

@@ -1,7 +1,7 @@
 //! The options that refer to the cluster's policy, and those for mail.
 
 use crate::{Failure, JobOptions, OptionName, options::Given};
-use batch_core::{Spec, spec::Mail};
+use batch_api::{Spec, spec::Mail};
 use std::collections::BTreeMap;
 
 /// The fields for options that earlier releases accepted and ignored. Their frameworks refuse these fields.

@@ -9,7 +9,7 @@ use crate::{
         values::{EarlySignal, Mebibytes, OpenMode, TimeLimit},
     },
 };
-use batch_core::{
+use batch_api::{
     Spec,
     policy::KILL_WAIT_SECONDS,
     slurm::Slurm,

@@ -1,5 +1,5 @@
 use super::*;
-use batch_core::{slurm::Memory, spec::NodeConstraint};
+use batch_api::{slurm::Memory, spec::NodeConstraint};
 use proptest::test_runner::{Config, RngSeed};
 
 fn sbatch(line: &str, head: &str, variables: &[(&str, &str)]) -> Result<Submission, Failure> {

@@ -5,7 +5,7 @@ use crate::{
     Failure, JobOptions, OptionName,
     options::{Origin, values::NodeCount},
 };
-use batch_core::{
+use batch_api::{
     Spec,
     slurm::{Memory, PARTITION},
 };

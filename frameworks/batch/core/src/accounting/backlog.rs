@@ -2,10 +2,11 @@
 
 use super::{Record, RecordKey};
 use crate::{
-    Batch, Element, ElementId, Job, JobId, Phase, View,
-    slurm::{StepRecord, steps::merge},
+    Batch, Element, Job, Phase, View,
+    slurm::steps::merge,
     store::{self, Key},
 };
+use batch_api::{ElementId, JobId, slurm::StepRecord};
 use imbl::{OrdMap, OrdSet};
 use proto_types::Now;
 use std::sync::Arc;

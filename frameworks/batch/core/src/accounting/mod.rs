@@ -11,5 +11,4 @@ mod usage;
 
 pub(crate) use backlog::Backlog;
 pub use record::{Record, RecordKey};
-pub use select::AccountingListing;
-pub use usage::{UsageSum, months};
+pub use usage::months;

@@ -1,7 +1,8 @@
 //! A record and its key.
 
-use crate::{
-    Caller, Element, Job, JobId, Phase, View,
+use crate::{Caller, Element, Job, Phase, View};
+use batch_api::{
+    JobId,
     listing::{Details, Listing, Request, Row, Selection, Target, ranges},
     spec::Array,
 };
@@ -85,7 +86,7 @@ impl Record {
         let mut row = rows.into_iter().next()?;
         if unstarted.len() > 1 {
             // A listing has another row for the held ones.
-            row.part = crate::listing::Part::Rest(ranges(&unstarted));
+            row.part = batch_api::listing::Part::Rest(ranges(&unstarted));
         }
         Some(Self { request: requests.into_iter().next()?, row, attempt: key.attempt, is_restored: false }.shortened())
     }

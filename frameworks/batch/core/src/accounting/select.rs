@@ -1,35 +1,14 @@
 //! Adds the records from the database to a listing of the jobs that the framework still has.
 
 use super::Record;
-use crate::{
-    Caller, JobId, Outcome, View,
-    listing::{Listing, Part, Period, RECENT_SECONDS, Row, Selection, State, Target, ranges},
+use crate::{Caller, View};
+use batch_api::{
+    JobId, Outcome,
+    listing::{Listing, Part, Period, Row, Selection, State, Target, ranges},
     slurm::hostlist,
     spec::Array,
 };
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use utoipa::ToSchema;
-
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct AccountingListing {
-    pub listing: Listing,
-    /// Why the database could not be read. The listing then lacks the jobs that the framework has forgotten.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub incomplete: Option<String>,
-}
-
-impl Period {
-    /// Its first and last millisecond since 1970.
-    #[must_use]
-    pub fn first_and_last(self, now_ms: u64) -> (u64, u64) {
-        match self {
-            Self::Any => (0, u64::MAX),
-            Self::Recent => (now_ms.saturating_sub(RECENT_SECONDS * 1000), u64::MAX),
-            Self::Between(from, to) => (from.unwrap_or(now_ms), to.unwrap_or(u64::MAX)),
-        }
-    }
-}
 
 impl View {
     /// Whether the framework still has the job with this number and time of submission.
@@ -133,7 +112,7 @@ impl Record {
     }
 
     fn is_requeued(&self) -> bool {
-        self.row.run.as_ref().is_some_and(|run| run.ending == Some(crate::Ending::Requeued))
+        self.row.run.as_ref().is_some_and(|run| run.ending == Some(batch_api::Ending::Requeued))
     }
 }
 

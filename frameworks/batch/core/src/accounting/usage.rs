@@ -1,55 +1,17 @@
 //! Sums of the resources that jobs have held.
 
-use crate::{
-    Caller, UsagePeriod, View,
-    listing::{Amounts, Request, Row, Selection, State, TooManyRows},
+use crate::{Caller, UsagePeriod, View, listing::TooManyRows};
+use batch_api::{
+    accounting::UsageSum,
+    listing::{Amounts, Request, Row, Selection, State},
     slurm::PARTITION,
 };
 use jiff::{Timestamp, ToSpan, civil::Date, tz::TimeZone};
 use proto_types::Now;
-use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, ops::Range};
-use utoipa::ToSchema;
-
-/// What one owner has held in a period, in one account and partition.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[serde(default)]
-pub struct UsageSum {
-    /// A user, or `group:` and the top-level group of services.
-    pub user: String,
-    /// Empty for jobs without an account.
-    pub account: String,
-    /// Empty for work outside of jobs.
-    pub partition: String,
-    /// The attempts that have started in the period.
-    pub jobs: u64,
-    pub cpu_seconds: f64,
-    /// Memory in MiB, times seconds.
-    pub mem_seconds: f64,
-    pub gpu_seconds: f64,
-}
+use std::ops::Range;
 
 pub(super) fn label<'a>(request: &'a Request, name: &str) -> &'a str {
     request.labels.get(name).map_or(if name == "partition" { PARTITION } else { "" }, String::as_str)
-}
-
-impl UsageSum {
-    /// Adds the amounts of another sum.
-    pub fn add(&mut self, other: &Self) {
-        self.jobs += other.jobs;
-        self.cpu_seconds += other.cpu_seconds;
-        self.mem_seconds += other.mem_seconds;
-        self.gpu_seconds += other.gpu_seconds;
-    }
-
-    /// Adds up the sums with the same key. Each result has the names of the first one.
-    pub fn by<'a, K: Ord>(sums: impl IntoIterator<Item = &'a Self>, key: impl Fn(&'a Self) -> K) -> BTreeMap<K, Self> {
-        let mut groups = BTreeMap::<K, Self>::new();
-        for sum in sums {
-            groups.entry(key(sum)).and_modify(|group| group.add(sum)).or_insert_with(|| sum.clone());
-        }
-        groups
-    }
 }
 
 impl View {

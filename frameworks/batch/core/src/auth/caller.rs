@@ -1,13 +1,11 @@
 //! The caller of a request, and the authorisation of its commands.
 
 use super::permissions::Checked;
-use crate::{Batch, Command, Job, JobId, Refused, Spec, View, commands::update::needs_operator};
+use crate::{Batch, Command, Job, Refused, View, commands::update::needs_operator};
 use access::{Identity, Permission};
+use batch_api::{ANONYMOUS, JobId, Spec};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
-
-/// The owner of jobs whose submitter names no user.
-pub const ANONYMOUS: &str = "anonymous";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Caller {
@@ -108,7 +106,7 @@ impl Caller {
     #[must_use]
     pub fn only_user<'a>(&'a self, view: &'a View) -> Option<&'a str> {
         let checked = self.checked(view).filter(|_| !self.sees_all())?;
-        Some(checked.parent().map_or(crate::owner(checked.identity), |job| job.user.as_str()))
+        Some(checked.parent().map_or(batch_api::owner(checked.identity), |job| job.user.as_str()))
     }
 
     #[must_use]

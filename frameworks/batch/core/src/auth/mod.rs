@@ -1,6 +1,5 @@
 //! Identifies callers, and decides which jobs they may see and change.
 
 pub(crate) mod caller;
-pub(crate) mod identity;
 pub(crate) mod permissions;
 pub(crate) mod users;

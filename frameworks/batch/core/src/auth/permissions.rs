@@ -1,7 +1,8 @@
 //! Checks the permissions for jobs in a secured cluster.
 
-use crate::{ANONYMOUS, Command, Job, JobId, RankId, Refused, Spec, Update, View, spec::Dependencies};
+use crate::{Command, Job, Refused, View};
 use access::{Forbidden, Identity, Kind, NOBODY, OWNER, Permission};
+use batch_api::{ANONYMOUS, JobId, RankId, Spec, Update, owner, spec::Dependencies};
 use std::collections::BTreeMap;
 
 /// A job that names no Unix user was submitted without a credential, and may run as the user of the agents.
@@ -18,12 +19,6 @@ impl From<Forbidden> for Refused {
     fn from(Forbidden(why): Forbidden) -> Self {
         Self::Forbidden(why)
     }
-}
-
-/// The owner of the jobs that a principal submits. Only users go without their kind, so no service has a user's jobs.
-#[must_use]
-pub fn owner(identity: &Identity) -> &str {
-    if identity.kind == Kind::User { identity.id() } else { identity.principal.as_str() }
 }
 
 /// The Unix user of a user's jobs that name none.

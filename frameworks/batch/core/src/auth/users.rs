@@ -1,8 +1,9 @@
 //! Checks stored jobs against the permissions that their users have now.
 
 use super::permissions::default_unix_user;
-use crate::{Batch, Job, JobId, Spec, View, secrets::require_file_paths};
+use crate::{Batch, Job, View, secrets::require_file_paths};
 use access::{Forbidden, Identity, Owner, Permission};
+use batch_api::{JobId, Spec};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,

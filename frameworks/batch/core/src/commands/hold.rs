@@ -1,7 +1,8 @@
 //! Holds and releases jobs and elements of arrays. The hold of a whole job is part of its description.
 
-use crate::{Answer, Batch, Caller, Job, JobId, Refused, spec::Array};
+use crate::{Answer, Batch, Caller, Job, Refused};
 use access::Permission;
+use batch_api::{JobId, spec::Array};
 use imbl::OrdSet;
 use std::sync::Arc;
 
@@ -127,7 +128,7 @@ fn is_other_user(caller: &Caller, job: &Job) -> bool {
     match caller {
         Caller::Unknown => false,
         Caller::Local(user) => user.name != job.user,
-        Caller::Checked(identity) => crate::owner(identity) != job.user,
+        Caller::Checked(identity) => batch_api::owner(identity) != job.user,
     }
 }
 

@@ -1,12 +1,12 @@
 //! Carries out the commands of clients: submit, cancel, requeue, hold and update.
 
 pub(crate) mod hold;
-pub(crate) mod resize;
 mod suspend;
 pub(crate) mod update;
 
-use crate::{
-    Answer, Batch, Caller, Cancelled, Command, ElementId, Ending, Job, JobId, Phase, Refused, Spec,
+use crate::{Answer, Batch, Caller, Cancelled, Command, Job, Phase, Refused};
+use batch_api::{
+    ElementId, Ending, JobId, Spec,
     slurm::is_credential,
     spec::{Array, Condition, Dependencies, Dependency, InvalidSpec},
 };

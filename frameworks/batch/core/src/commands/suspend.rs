@@ -1,6 +1,7 @@
 //! Pauses and continues running jobs. They keep their resources, and their time limits wait.
 
-use crate::{Answer, Batch, Element, ElementId, JobId, Phase, Refused, spec::Array};
+use crate::{Answer, Batch, Element, Phase, Refused};
+use batch_api::{ElementId, JobId, spec::Array};
 
 impl Batch {
     /// Suspends or resumes a job, or some elements of its array. The first words of the refusals are Slurm's.

@@ -1,12 +1,13 @@
 //! Describes an element as equal tasks on any agents, with sizes rounded up, or else exactly on chosen agents.
 
 use crate::{
-    Batch, Spec,
+    Batch,
     scheduler::{
         eligible::own_reservation,
         placement::{Needs, NodeResources, is_whole},
     },
 };
+use batch_api::Spec;
 use proto_types::{
     AgentId, AgentInfo, Resources, Scalar,
     demand::{Demand, GANG_TASKS_MAX},

@@ -7,10 +7,11 @@ mod preemptors;
 mod waiting;
 
 use crate::{
-    ANONYMOUS, Batch, Body, Job, JobId, View,
+    Batch, Body, Job, View,
     scheduler::{placement::Shape, queue::GroupId, round::Turn},
 };
 use agents::ListedAgent;
+use batch_api::{ANONYMOUS, JobId};
 use proto_types::{
     AgentId, AgentInfo,
     constraints::{Constraint, Predicate},

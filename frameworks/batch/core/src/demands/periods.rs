@@ -1,7 +1,8 @@
 //! Keeps other frameworks off broken nodes and off the policy's reservations.
 
 use super::{BYTES_MAX, constraint_size, keep_within};
-use crate::{Batch, policy::Reservation};
+use crate::Batch;
+use batch_api::policy::Reservation;
 use proto_types::{
     Resources,
     agent::Unavailability,

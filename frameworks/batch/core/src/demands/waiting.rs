@@ -2,9 +2,10 @@
 
 use super::{DemandName, REFRESH, owner_of};
 use crate::{
-    Batch, JobId,
+    Batch,
     scheduler::{counts::Counts, limits::Need, order::Next, round::Turn},
 };
+use batch_api::JobId;
 use proto_types::{demand::Demand, time::Monotonic};
 use std::{
     cmp::Reverse,

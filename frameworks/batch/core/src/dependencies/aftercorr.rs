@@ -1,7 +1,8 @@
 //! `aftercorr`: each element of an array waits for the elements with the same index in other arrays.
 
 use super::DependencyState;
-use crate::{Batch, ElementId, Job, JobId, Outcome};
+use crate::{Batch, Job};
+use batch_api::{ElementId, JobId, Outcome};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The elements that wait for corresponding elements.

@@ -1,7 +1,8 @@
 //! Dependencies between jobs. Each one is evaluated once per change, however many jobs share it.
 
-use crate::{
-    Batch, ElementId, Job, JobId, Outcome,
+use crate::{Batch, Job};
+use batch_api::{
+    ElementId, JobId, Outcome,
     spec::{Condition, Dependency},
 };
 use std::collections::{BTreeMap, BTreeSet};

@@ -9,8 +9,9 @@ mod singleton;
 
 pub(crate) use dependents::DependencyState;
 
-use crate::{Batch, ElementId, Job, JobId};
+use crate::{Batch, Job};
 use aftercorr::AftercorrIndex;
+use batch_api::{ElementId, JobId};
 use dependents::Dependents;
 use singleton::Singletons;
 use std::collections::BTreeSet;

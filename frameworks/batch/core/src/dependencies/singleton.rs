@@ -1,6 +1,7 @@
 //! `singleton`: a job waits for all earlier jobs of the same user and name.
 
-use crate::{Batch, Job, JobId};
+use crate::{Batch, Job};
+use batch_api::JobId;
 use std::collections::BTreeMap;
 
 /// The jobs that have not ended, by user and name, and whether each is a singleton.

@@ -1,6 +1,7 @@
 //! Every change of a job or element goes through here, which stores it, shows it and marks the job for its dependents.
 
-use crate::{Batch, Element, ElementId, End, Job, JobId, Outcome, Phase, store::Key};
+use crate::{Batch, Element, Job, Phase, store::Key};
+use batch_api::{ElementId, End, JobId, Outcome};
 use std::sync::Arc;
 
 impl Batch {

@@ -1,6 +1,7 @@
 //! What has been changed about an attempt since its launch.
 
-use crate::{Element, Ending, JobId, Phase, Spec};
+use crate::{Element, Phase};
+use batch_api::{Ending, JobId, Spec};
 use serde::{Deserialize, Serialize};
 
 /// The changes of a running attempt, which its executors are told.

@@ -1,6 +1,7 @@
 //! Changes of an array that only its waiting elements get. The others keep the settings with which they have started.
 
-use crate::{Batch, Element, ElementId, Job, Phase, Spec, store::Key};
+use crate::{Batch, Element, Job, Phase, store::Key};
+use batch_api::{ElementId, Spec};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

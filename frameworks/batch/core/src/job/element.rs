@@ -1,11 +1,11 @@
 //! An element: one run of a job, from pending to its end.
 
-use crate::{
-    Control, EarlierSettings, Grown, ResourceUsage, Spec,
+use crate::{Control, EarlierSettings, Grown};
+use batch_api::{
+    End, Ending, Outcome, ResourceUsage, Spec,
     slurm::{Capacity, StepRecord},
 };
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// One run of a job that was begun at least once, or is over.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -77,18 +77,6 @@ pub enum Phase {
     Over,
 }
 
-/// Why an element is ended before its time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum Ending {
-    /// Somebody cancelled it.
-    Cancelled,
-    /// It is to be run again.
-    Requeued,
-    /// Its agent has not answered for too long.
-    Lost,
-}
-
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rank {
     pub agent: String,
@@ -128,58 +116,8 @@ impl Rank {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct End {
-    /// The kind of end.
-    pub outcome: Outcome,
-    /// When it ended, in milliseconds since 1970.
-    pub at_ms: u64,
-    /// The exit code of the first task that failed, or 0. Absent if there is none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub exit_code: Option<i32>,
-    /// The number of the signal that ended it. Absent if none did.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub signal: Option<i32>,
-    /// The reason, for people. Absent if there is none.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub message: String,
-}
-
-/// The outcome of an attempt. The names are Slurm's.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-pub enum Outcome {
-    /// Every task ended with 0.
-    Completed,
-    /// Somebody cancelled it, or what it waited for cannot be any more.
-    Cancelled,
-    /// It had to make room for a more important job.
-    Preempted,
-    /// Its agent was lost.
-    NodeFail,
-    /// It ran longer than it may.
-    Timeout,
-    /// A task needed more memory than it had asked for.
-    OutOfMemory,
-    /// A task ended otherwise than with 0, or could not be started.
-    Failed,
-}
-
-impl End {
-    /// In a few words: its message, or else its signal or exit code.
-    #[must_use]
-    pub fn describe(&self) -> String {
-        match (self.signal, self.exit_code) {
-            _ if !self.message.is_empty() => self.message.clone(),
-            (Some(signal), _) => format!("signal {signal}"),
-            (None, Some(code)) if code != 0 => format!("exit code {code}"),
-            (None, _) => self.outcome.name().to_owned(),
-        }
-    }
-}
-
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]
-pub(crate) const fn is_zero(count: &u32) -> bool {
+const fn is_zero(count: &u32) -> bool {
     *count == 0
 }
 
@@ -190,32 +128,6 @@ const fn one() -> u32 {
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]
 const fn is_one(slots: &u32) -> bool {
     *slots == 1
-}
-
-impl Outcome {
-    /// All of them, the best first.
-    pub const ALL: [Self; 7] = [
-        Self::Completed,
-        Self::Cancelled,
-        Self::Preempted,
-        Self::NodeFail,
-        Self::Timeout,
-        Self::OutOfMemory,
-        Self::Failed,
-    ];
-
-    #[must_use]
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Completed => "COMPLETED",
-            Self::Cancelled => "CANCELLED",
-            Self::Preempted => "PREEMPTED",
-            Self::NodeFail => "NODE_FAIL",
-            Self::Timeout => "TIMEOUT",
-            Self::OutOfMemory => "OUT_OF_MEMORY",
-            Self::Failed => "FAILED",
-        }
-    }
 }
 
 impl Element {

@@ -1,11 +1,10 @@
 //! Retries that learn: an element that ran out of memory or time asks for more in its next attempt.
 
 use crate::{
-    Batch, Element, Job, Outcome, Spec,
+    Batch, Element, Job,
     scheduler::{limits::max_memory, placement::Shape},
-    slurm::Memory,
-    spec::RetryGrowth,
 };
+use batch_api::{Outcome, Spec, slurm::Memory, spec::RetryGrowth};
 use proto_types::ResourceName;
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, sync::Arc};

@@ -1,6 +1,7 @@
 //! Numbers of array elements. Slurm's users expect one for each, so such an array takes the numbers after its own.
 
-use crate::{Job, JobId, View, spec::Array};
+use crate::{Job, View};
+use batch_api::{JobId, spec::Array};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 

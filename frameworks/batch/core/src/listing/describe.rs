@@ -1,9 +1,9 @@
 //! Makes the parts of a row from a job.
 
-use super::{Amounts, Details, Request, Run};
-use crate::{
-    Element, Job, Outcome, Rank, Spec,
-    dependencies::DependencyState,
+use crate::{Element, Job, Rank, dependencies::DependencyState};
+use batch_api::{
+    Outcome, Spec,
+    listing::{Amounts, Details, Request, Run},
     slurm::{Memory, StepRecord, hostlist},
 };
 use proto_types::{AgentInfo, ResourceName};

@@ -1,19 +1,9 @@
-//! Jobs and agents as Slurm's commands list them.
-//!
-//! A client sends a [`Selection`] and gets a [`Listing`]. It has one [`Row`] for each element that has started or ended, and
-//! one for the rest of an array.
+//! Builds the listings of Slurm's commands from the jobs.
 
 mod describe;
-mod node;
-mod rows;
 mod select;
 mod selection;
-mod shares;
 mod state;
 
-pub use node::{Node, NodeReason, NodeState};
-pub use rows::{Amounts, Details, Listing, Part, Request, Row, Run};
 pub use select::TooManyRows;
-pub use selection::{InvalidTarget, Period, RECENT_SECONDS, Selection, Target, admits_job, ranges};
-pub use shares::{PriorityRow, ShareRow};
-pub use state::{Reason, State};
+pub use selection::admits_job;

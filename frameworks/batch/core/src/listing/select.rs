@@ -1,16 +1,20 @@
 //! Finds the rows of a selection.
 
 use super::{
-    Listing, Part, Reason, Row, Selection, State, describe, ranges,
+    describe,
     selection::{admits_element, admits_job, times},
     state::{retry_ms, state_of, waiting_reason},
 };
 use crate::{
-    Caller, Element, Job, JobId, View,
+    Caller, Element, Job, View,
     scheduler::{
         eligible::{own_reservation, reservations_admit},
         placement::Shape,
     },
+};
+use batch_api::{
+    JobId,
+    listing::{Listing, Part, Reason, Row, Selection, State, ranges},
 };
 use proto_types::{AgentInfo, Now};
 use std::collections::{BTreeMap, BTreeSet};

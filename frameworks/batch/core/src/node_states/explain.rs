@@ -4,8 +4,8 @@ use super::Outage;
 use crate::{
     Job, View,
     scheduler::placement::{Needs, NodeResources},
-    slurm::hostlist,
 };
+use batch_api::slurm::hostlist;
 use proto_types::{
     AgentInfo,
     problem::{Problem, ProblemKind, Severity},

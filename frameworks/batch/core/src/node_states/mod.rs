@@ -8,16 +8,19 @@ mod prologs;
 pub(crate) mod unfit;
 mod update;
 
-pub use update::{NodeChange, NodeUpdate, WantedState};
+pub use update::NodeChange;
 
 use crate::{
-    Batch, RankId, View,
-    listing::{Node, NodeReason, NodeState},
+    Batch, View,
     store::{self, Key},
     tasks::{
         attempts::RankState,
         task_end::{TaskEnd, Verdict},
     },
+};
+use batch_api::{
+    RankId,
+    listing::{Node, NodeReason, NodeState},
 };
 use proto_types::{AgentId, Offer};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,8 @@
 //! What the agents' prologs and epilogs learn about a job, and what follows when they fail.
 
 use super::{Outage, one_line};
-use crate::{Batch, Job, RankId, listing::NodeReason};
+use crate::{Batch, Job};
+use batch_api::{RankId, listing::NodeReason};
 use proto_types::{JobDetails, TaskStatus};
 
 impl Job {

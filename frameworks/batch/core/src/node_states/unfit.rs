@@ -4,7 +4,8 @@
 //! agent shows which it is. So the job tries others first, and until then only this user's jobs in that
 //! directory avoid the agent.
 
-use crate::{Batch, Element, Spec, View, scheduler::placement::Needs};
+use crate::{Batch, Element, View, scheduler::placement::Needs};
+use batch_api::Spec;
 use proto_types::{
     AgentCondition, AgentId,
     problem::{Problem, ProblemKind, Severity},

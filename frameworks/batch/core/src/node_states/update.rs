@@ -1,39 +1,12 @@
 //! An operator takes agents out of service, or returns them.
 
 use super::{Outage, one_line};
-use crate::{Answer, Batch, Caller, Refused, commands::invalid, listing::NodeReason, slurm::hostlist, store::Key};
+use crate::{Answer, Batch, Caller, Refused, commands::invalid, store::Key};
 use access::Permission;
-use serde::{Deserialize, Serialize};
+use batch_api::{NodeUpdate, WantedState, listing::NodeReason, slurm::hostlist};
 use std::collections::BTreeMap;
-use utoipa::ToSchema;
 
 const REASON_CHARACTERS_MAX: usize = 500;
-
-/// A change of agents. It applies to all of them, or to none.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct NodeUpdate {
-    /// Their hostnames, such as `node[1-4],gpu1`, or `ALL`.
-    pub nodes: String,
-    /// Their new state. Default: only the reason changes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub state: Option<WantedState>,
-    /// Why they are out of service, in up to 500 characters. Only `resume` goes without it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub reason: Option<String>,
-}
-
-/// What an operator wants of an agent.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum WantedState {
-    /// No job starts there. Running jobs finish.
-    Drain,
-    /// No job starts there. Running jobs are killed, and requeued if they allow it.
-    Down,
-    /// Jobs start there again.
-    Resume,
-}
 
 /// A [`NodeUpdate`] with what the server knows about the request.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -49,14 +22,14 @@ impl NodeChange {
     /// Checks that the caller is an operator, and notes the caller's name.
     pub fn authorise(&mut self, caller: &Caller) -> Result<(), Refused> {
         let user = match caller {
-            Caller::Unknown => crate::ANONYMOUS,
+            Caller::Unknown => batch_api::ANONYMOUS,
             Caller::Local(local) if local.is_operator => &local.name,
             Caller::Local(local) => {
                 return Err(Refused::Forbidden(format!("{} is no operator, and cannot change nodes", local.name)));
             }
             Caller::Checked(identity) => {
                 identity.require(&Permission::Operate)?;
-                crate::owner(identity)
+                batch_api::owner(identity)
             }
         };
         user.clone_into(&mut self.user);

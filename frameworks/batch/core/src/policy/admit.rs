@@ -1,13 +1,9 @@
 //! Checks a job against the policy, and fills in its defaults. The first words of each refusal are Slurm's.
 
-use super::{
-    KILL_WAIT_SECONDS, NORMAL_QOS, Partition, Policy, Time,
-    check::{listed, missing},
-};
-use crate::{
-    Batch, Job, Refused, Spec, View,
-    commands::invalid,
-    scheduler::size::Size,
+use crate::{Batch, Job, Refused, View, commands::invalid, scheduler::size::Size};
+use batch_api::{
+    Spec,
+    policy::{KILL_WAIT_SECONDS, NORMAL_QOS, Partition, Policy, Time, listed, missing},
     slurm::{Memory, PARTITION},
 };
 use std::{

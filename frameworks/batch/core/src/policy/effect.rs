@@ -1,7 +1,7 @@
 //! What a new policy would change, for the operator to read.
 
-use super::{AffectedJob, Policy, PolicyEffect};
 use crate::{Job, View, scheduler::placement::Shape};
+use batch_api::policy::{AffectedJob, Policy, PolicyEffect};
 use proto_types::AgentInfo;
 use serde_json::Value;
 use std::{

@@ -1,10 +1,10 @@
-//! Which agents a partition has.
+//! The partitions of the cluster, which the policy and the agents define.
 
-use super::Policy;
-use crate::{Batch, View, slurm::PARTITION, store::Key};
+use crate::{Batch, View, store::Key};
+use batch_api::{policy::partitions_named_by, slurm::PARTITION};
 use proto_types::{
     AgentInfo,
-    partition::{has_agent, items, lists},
+    partition::{items, lists},
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, sync::Arc};
@@ -22,40 +22,9 @@ impl AgentPartitions {
     /// Those of a cluster with these agents.
     #[must_use]
     pub fn of<'a>(agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Self {
-        let names: BTreeSet<String> = agents.clone().flat_map(named_by).collect();
+        let names: BTreeSet<String> = agents.clone().flat_map(partitions_named_by).collect();
         Self { is_mixed: !names.is_empty() && agents.into_iter().any(|agent| lists(agent).next().is_none()), names }
     }
-}
-
-impl Policy {
-    /// Whether an agent belongs to a partition. While the policy has no partitions, agents without the attribute belong
-    /// to `main`.
-    #[must_use]
-    pub fn in_partition(&self, name: &str, agent: &AgentInfo) -> bool {
-        let partition = self.partitions.get(name);
-        let hosts = partition.and_then(|one| one.agents.as_deref());
-        let constraints = partition.map_or(&[][..], |one| &one.constraints);
-        has_agent(name, hosts, constraints.iter(), agent)
-            || (name == PARTITION && self.partitions.is_empty() && lists(agent).next().is_none())
-    }
-
-    /// The partitions of an agent, in alphabetical order.
-    #[must_use]
-    pub fn partitions_of(&self, agent: &AgentInfo) -> Vec<String> {
-        let mut names = named_by(agent);
-        names.extend(self.partitions.keys().cloned().chain([PARTITION.to_owned()]));
-        names.into_iter().filter(|name| self.in_partition(name, agent)).collect()
-    }
-
-    /// The partition of jobs that name none.
-    #[must_use]
-    pub fn default_partition(&self) -> Option<&str> {
-        self.partitions.iter().find(|(_, partition)| partition.default).map(|(name, _)| name.as_str())
-    }
-}
-
-fn named_by(agent: &AgentInfo) -> BTreeSet<String> {
-    lists(agent).flat_map(|list| items(&list).map(str::to_owned).collect::<Vec<_>>()).collect()
 }
 
 impl View {
@@ -95,7 +64,7 @@ impl Batch {
         let known = &self.view.agent_partitions;
         if lists(agent).any(|list| items(&list).any(|name| !known.names.contains(name))) {
             let is_mixed = known.is_mixed || self.known.values().any(|other| lists(other).next().is_none());
-            self.set_agent_partitions(AgentPartitions { names: &known.names | &named_by(agent), is_mixed });
+            self.set_agent_partitions(AgentPartitions { names: &known.names | &partitions_named_by(agent), is_mixed });
         } else if !known.is_mixed && !known.names.is_empty() && lists(agent).next().is_none() {
             self.set_agent_partitions(AgentPartitions { names: known.names.clone(), is_mixed: true });
         }

@@ -2,7 +2,8 @@
 //! job at a time, and for at most half of the time, so fair share still decides in between.
 
 use super::{backfill::could_fit, order::Next, placement::Needs, queue::Group, size::Size};
-use crate::{Batch, JobId, Spec};
+use crate::Batch;
+use batch_api::{JobId, Spec};
 use proto_types::time::Monotonic;
 use std::{
     collections::{BTreeMap, BTreeSet},

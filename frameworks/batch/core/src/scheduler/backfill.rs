@@ -182,10 +182,8 @@ fn place(needs: &Needs<'_>, agents: &BTreeMap<AgentId, FutureNode>) -> Option<BT
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        Spec,
-        scheduler::nodes::{Nodes, tests::offer},
-    };
+    use crate::scheduler::nodes::{Nodes, tests::offer};
+    use batch_api::Spec;
     use proto_types::{Resources, time::Monotonic};
 
     fn amounts(text: &str) -> Quantities {

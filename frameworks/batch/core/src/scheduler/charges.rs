@@ -6,7 +6,8 @@ use super::{
     queue::Level,
     size::Size,
 };
-use crate::{Batch, Element, ElementId, Job, JobId, Refused, Spec, View, policy::Policy, spec::Array};
+use crate::{Batch, Element, Job, Refused, View};
+use batch_api::{ElementId, JobId, Spec, policy::Policy, spec::Array};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Smaller jobs may pass a job that a limit holds for so long after its submission, in milliseconds.

@@ -4,7 +4,8 @@ use super::{
     limits::{Counter, Need},
     queue::Level,
 };
-use crate::{JobId, OtherWork};
+use crate::OtherWork;
+use batch_api::JobId;
 use imbl::OrdMap;
 use std::{collections::BTreeMap, sync::Arc};
 

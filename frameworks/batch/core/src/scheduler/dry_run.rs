@@ -5,7 +5,8 @@ use super::{
     maintenance::Maintenance,
     placement::{Needs, NodeResources, Shape, is_whole},
 };
-use crate::{Element, ElementId, Ending, Job, Phase, RankId, View, tasks::launch::unreserved};
+use crate::{Element, Job, Phase, View, tasks::launch::unreserved};
+use batch_api::{ElementId, Ending, RankId};
 use durable_core::dry_run::{Scenario, TaskOutcome, TaskOutcomes};
 use framework_core::Packing;
 use proto_types::{AgentId, AgentInfo, Offer, Resources, Role, resources::Quantities, time::Wall, wording::count};

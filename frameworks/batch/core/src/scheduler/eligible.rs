@@ -4,8 +4,9 @@ use super::{
     maintenance::{START_MS, overlaps},
     pilot_limits::misfit,
 };
-use crate::{
-    Spec, View,
+use crate::View;
+use batch_api::{
+    Spec,
     policy::{Policy, Reservation, lists_host},
 };
 use proto_types::{AgentId, AgentInfo, agent::Unavailability, time::Wall};

@@ -5,7 +5,8 @@ use super::{
     backfill::{EndTime, NEVER},
     placement::Needs,
 };
-use crate::{Batch, Element, ElementId, JobId, Rank, Spec};
+use crate::{Batch, Element, Rank};
+use batch_api::{ElementId, JobId, Spec};
 use proto_types::{AgentId, resources::Quantities, time::Monotonic};
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -7,7 +7,8 @@ use super::{
     placement::Shape,
     queue::{Group, GroupId, Level},
 };
-use crate::{Batch, ElementId, Job, JobId, Spec, policy::Policy, status::policy_reason::obstacle};
+use crate::{Batch, Job, status::policy_reason::obstacle};
+use batch_api::{ElementId, JobId, Spec, policy::Policy};
 use std::sync::Arc;
 
 impl Job {

@@ -2,10 +2,10 @@
 
 use crate::{
     Batch, Job, View,
-    policy::Policy,
     store::{self, Key},
     tasks::attempts::Attempt,
 };
+use batch_api::policy::Policy;
 use imbl::OrdMap;
 use proto_types::{Now, ResourceName, Resources};
 use serde::{Deserialize, Serialize};
@@ -287,7 +287,7 @@ mod tests {
     #[test]
     fn use_fades_and_what_runs_counts_at_once() {
         let mut shares = Shares::default();
-        let job = Job::new(crate::JobId(1), "ann".to_owned(), 0, crate::Spec::default());
+        let job = Job::new(batch_api::JobId(1), "ann".to_owned(), 0, batch_api::Spec::default());
         let attempt = Attempt::new(1, 2.0);
         shares.begin(&Policy::default(), &job, &attempt, 0);
         assert!(shares.score("ann", 0) > shares.score("ben", 0));

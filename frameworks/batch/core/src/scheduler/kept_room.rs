@@ -8,7 +8,8 @@ use super::{
     placement::{Needs, NodeResources, is_whole},
     round::{Round, Turn},
 };
-use crate::{Batch, JobId, Spec};
+use crate::Batch;
+use batch_api::{JobId, Spec};
 use proto_types::{ResourceName, Scalar, resources::Quantities, time::Monotonic};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

@@ -1,7 +1,7 @@
 //! Which limits of the policy apply to a job, and how much of each an element needs.
 
 use super::size::Size;
-use crate::{
+use batch_api::{
     Spec,
     policy::{Limits, Policy},
 };

@@ -1,7 +1,8 @@
 //! Planned maintenance and drains. A job starts only where it can end before the maintenance.
 
 use super::placement::{Needs, NodeResources};
-use crate::{Job, Spec, status::pending_reason::span_ms};
+use crate::{Job, status::pending_reason::span_ms};
+use batch_api::Spec;
 use imbl::OrdMap;
 use proto_types::{AgentId, AgentInfo, Offer, agent::Unavailability, drain::AgentNotices, wording::count};
 use std::{collections::BTreeSet, sync::Arc};

@@ -6,7 +6,8 @@ use super::{
     placement::Shape,
     queue::{Group, GroupId, Level, Queue},
 };
-use crate::{Batch, ElementId, Job, JobId, Spec, View};
+use crate::{Batch, Job, View};
+use batch_api::{ElementId, JobId, Spec};
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet, BinaryHeap},

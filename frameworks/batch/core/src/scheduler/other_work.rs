@@ -4,7 +4,8 @@ use super::{
     fair_share::{cost_of_amounts, key_in},
     limits::{Counter, Measure, Scope},
 };
-use crate::{Batch, policy::Policy, store::Key};
+use crate::{Batch, store::Key};
+use batch_api::policy::Policy;
 use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 
 /// The measures of a budget, in the order of its amounts.

@@ -1,27 +1,17 @@
 //! The jobs that a pilot cannot run. Its agent has no root, so all its tasks run as the person who started it.
 
-use crate::Spec;
 use access::{NOBODY, OWNER};
+use batch_api::{
+    Spec,
+    pilots::{OWNER_ATTRIBUTE, USER_ATTRIBUTE},
+};
 use proto_types::{AgentInfo, attributes::DOCKER_ENGINE};
-
-/// The attribute with the Unix user of a pilot's agent.
-pub const USER_ATTRIBUTE: &str = "pilot_user";
-
-/// The attribute with the one owner whose jobs a pilot runs, if they would get a Unix id of their own elsewhere.
-pub const OWNER_ATTRIBUTE: &str = "pilot_owner";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Misfit {
     Container,
     OtherUser,
     OtherOwner,
-}
-
-impl Spec {
-    /// The description as that of a job with this owner.
-    pub(crate) fn owned_by(self, owner: &str) -> Self {
-        Self { id_owner: (self.run_as.as_deref() == Some(OWNER)).then(|| owner.to_owned()), ..self }
-    }
 }
 
 /// Why a job would fail on an agent. None for agents that are not pilots.

@@ -1,6 +1,6 @@
 //! Whether and where the tasks of one element fit.
 
-use crate::{
+use batch_api::{
     Spec,
     slurm::{GpuSpread, Memory, hostlist},
     spec::NodeConstraint,

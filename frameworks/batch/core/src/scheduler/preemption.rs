@@ -7,10 +7,10 @@ use super::{
     nodes::Node,
     preemption_plan::{Plan, Request, Room},
 };
-use crate::{
-    Batch, Element, ElementId, Ending, Job, JobId, Preempted, Spec,
+use crate::{Batch, Element, Job, Preempted, tasks::control::KILL_GRACE_SECONDS};
+use batch_api::{
+    ElementId, Ending, JobId, Spec,
     policy::{NORMAL_QOS, Policy, PreemptMode, Preemption},
-    tasks::control::KILL_GRACE_SECONDS,
 };
 use framework_core::Packing;
 use proto_types::{AgentId, TaskId, control::PreemptionSignal, resources::Quantities, time::Monotonic};

@@ -7,7 +7,8 @@ use super::{
     preemption::{KeptAgents, allowed_preemption},
     queue::Level,
 };
-use crate::{Batch, ElementId, Phase, Spec, View, policy::Preemption, tasks::attempts::RankState};
+use crate::{Batch, Phase, View, tasks::attempts::RankState};
+use batch_api::{ElementId, Spec, policy::Preemption};
 use proto_types::{AgentId, AgentInfo, resources::Quantities};
 use std::{
     cmp::Reverse,

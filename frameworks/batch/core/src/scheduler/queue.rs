@@ -4,7 +4,7 @@ use super::{
     limits::{Counter, Need},
     placement::Shape,
 };
-use crate::{ElementId, JobId, Spec};
+use batch_api::{ElementId, JobId, Spec};
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Bound,

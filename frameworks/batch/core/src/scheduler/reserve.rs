@@ -6,7 +6,8 @@ use super::{
     placement::Needs,
     round::{PartitionReservation, RESERVATIONS_TRIED, Round},
 };
-use crate::{Batch, JobId, Spec};
+use crate::Batch;
+use batch_api::{JobId, Spec};
 use proto_types::AgentId;
 use std::{collections::BTreeSet, sync::Arc};
 

@@ -14,10 +14,11 @@ use super::{
     queue::{Group, GroupId, Level},
 };
 use crate::{
-    Batch, ElementId, Job, JobId, Spec, View,
+    Batch, Job, View,
     status::statistics::note_round,
     tasks::{launch::Gang, successors::ChainHead},
 };
+use batch_api::{ElementId, JobId, Spec};
 use proto_types::{ResourceName, Scalar, resources::Quantities};
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -4,10 +4,8 @@ use super::{
     enqueue::level_of,
     fair_share::{key_of, keys_above, shares_of, split_key},
 };
-use crate::{
-    Caller, View,
-    listing::{PriorityRow, ShareRow},
-};
+use crate::{Caller, View};
+use batch_api::listing::{PriorityRow, ShareRow};
 use proto_types::Now;
 use std::{
     cmp::Reverse,

@@ -4,7 +4,8 @@ use super::{
     counts::Shortage,
     limits::{Measure, Need, limits_memory, max_memory, running_needs},
 };
-use crate::{Batch, Element, Job, Refused, Spec, View, commands::invalid, slurm::Memory};
+use crate::{Batch, Element, Job, Refused, View, commands::invalid};
+use batch_api::{Spec, slurm::Memory};
 use proto_types::{AgentInfo, ResourceName, resources::Quantities};
 
 /// What one element has on all its agents.
@@ -22,18 +23,6 @@ pub(crate) struct Size {
 pub(crate) struct LeastMemory {
     per_cpu: u64,
     per_agent: u64,
-}
-
-impl Spec {
-    /// Whether it requests no cpus. Its tasks use some all the same, so each counts as one.
-    pub(crate) fn lacks_cpus(&self) -> bool {
-        (self.cpus * 1000.0).round() < 1.0
-    }
-
-    /// Whether the size of its agents decides how much memory it gets.
-    pub(crate) fn memory_depends_on_agents(&self) -> bool {
-        self.exclusive || self.slurm.as_ref().is_some_and(|slurm| matches!(slurm.memory, Memory::Share | Memory::All))
-    }
 }
 
 impl Size {

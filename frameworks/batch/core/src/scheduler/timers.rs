@@ -1,6 +1,7 @@
 //! Handles retry delays, begin times and cron schedules. A scheduled job submits a copy of itself at each of its times.
 
-use crate::{Batch, Element, ElementId, Job, JobId, Phase, Spec, store::Key};
+use crate::{Batch, Element, Job, Phase, store::Key};
+use batch_api::{ElementId, JobId, Spec};
 use std::sync::Arc;
 
 impl Batch {

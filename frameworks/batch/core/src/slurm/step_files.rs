@@ -1,20 +1,18 @@
 //! Completes an attempt's steps from its first sandbox. Reports are lost while no leader answers, and with each leader.
 
-use super::{StepRecord, steps::merge};
+use super::steps::merge;
 use crate::{
-    Batch, Element, ElementId, JobId, Phase, View,
+    Batch, Element, Phase, View,
     accounting::RecordKey,
     store::{self, Key},
 };
+use batch_api::{ElementId, JobId, slurm::StepRecord};
 use proto_types::TaskId;
-
-/// The file in the sandbox with a line of JSON for each start and end of a step.
-pub const STEP_FILE: &str = ".steps";
 
 /// An end that arrives this late shows that the framework was out of reach, in milliseconds.
 const LATE_MS: u64 = 1000;
 
-/// A [`STEP_FILE`] for the shell to read.
+/// A [`batch_api::slurm::STEP_FILE`] for the shell to read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StepFile {
     /// The record that waits for it. Its end is 0 if the attempt still runs.

@@ -1,7 +1,8 @@
 //! The events of jobs, for the cluster's history. An array is one job, so its elements have no events of their own.
 
-use crate::{ANONYMOUS, Batch, Body, Element, ElementId, End, Job, JobId, Outcome, slurm::hostlist};
+use crate::{Batch, Body, Element, Job};
 use access::Kind;
+use batch_api::{ANONYMOUS, ElementId, End, JobId, Outcome, slurm::hostlist};
 use proto_types::{
     subject::Subject,
     time::Wall,
@@ -125,7 +126,7 @@ impl Batch {
     }
 }
 
-/// The reverse of [`crate::owner`].
+/// The reverse of [`batch_api::owner`].
 fn principal(owner: &str) -> String {
     match owner {
         ANONYMOUS => String::new(),

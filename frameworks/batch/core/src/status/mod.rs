@@ -3,7 +3,7 @@
 pub(crate) mod events;
 pub(crate) mod jobs;
 pub(crate) mod pending_reason;
-mod policy_reason;
+pub(crate) mod policy_reason;
 pub(crate) mod problems;
 pub(crate) mod progress;
 pub(crate) mod statistics;

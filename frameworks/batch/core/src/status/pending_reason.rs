@@ -2,12 +2,15 @@
 
 use super::problems::amounts;
 use crate::{
-    Job, JobId, Outcome, View,
+    Job, View,
     dependencies::DependencyState,
     scheduler::{
         eligible::own_reservation,
         placement::{Needs, NodeResources},
     },
+};
+use batch_api::{
+    JobId, Outcome,
     spec::{Condition, Dependency},
 };
 use proto_types::{AgentInfo, Now, ResourceName, Resources, time::Wall, wording};

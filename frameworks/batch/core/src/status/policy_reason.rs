@@ -2,9 +2,8 @@
 
 use super::pending_reason::span_ms;
 use crate::{
-    Job, Spec, View,
-    listing::Reason,
-    policy::{NORMAL_QOS, PartitionState, Policy, Time, admit::missing_account},
+    Job, View,
+    policy::admit::missing_account,
     scheduler::{
         counts::Shortage,
         eligible::{last_start_ms, own_reservation, reservations_in_the_way},
@@ -12,6 +11,11 @@ use crate::{
         limits::{Counter, Measure, Need, Scope, exceeded_time, running_needs},
         size::Size,
     },
+};
+use batch_api::{
+    Spec,
+    listing::Reason,
+    policy::{NORMAL_QOS, PartitionState, Policy, Time},
 };
 use proto_types::{Scalar, wording::count};
 use std::fmt;

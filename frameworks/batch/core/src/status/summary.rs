@@ -1,6 +1,7 @@
 //! How events, problems and pages name a job and describe its end.
 
-use crate::{End, Job, Outcome, View};
+use crate::{Job, View};
+use batch_api::{End, Outcome};
 use proto_types::{
     subject::{Subject, SubjectKind},
     wording::count,

@@ -3,8 +3,9 @@
 //! The core chooses the jobs, the shell writes them, and only [`crate::Input::Archived`] removes them from the store.
 
 use super::{job::StoredJob, json, recover::Malformed};
-use crate::{
-    Answer, Batch, Caller, Command, Element, ElementId, Job, JobId, Refused, Spec, UserState, View,
+use crate::{Answer, Batch, Caller, Command, Element, Job, Refused, UserState, View};
+use batch_api::{
+    ElementId, JobId, Spec,
     spec::{Dependencies, Environment},
 };
 use durable_core::Unreadable;

@@ -3,7 +3,8 @@
 //! A job counts with all its elements from its submission on, so that work which was accepted can always run.
 
 use super::json;
-use crate::{Batch, Job, JobId, Refused, Spec, View};
+use crate::{Batch, Job, Refused, View};
+use batch_api::{JobId, Spec};
 use durable_core::StoreUsage;
 use proto_types::{problem::Problem, wording::shell_word};
 use std::collections::{BTreeMap, BTreeSet};

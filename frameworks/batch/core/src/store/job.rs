@@ -1,9 +1,9 @@
 //! Writes and removes the objects of a job.
 
 use super::{Key, json};
-use crate::{
-    Batch, Cancelled, ElementId, Job, JobId, Spec,
-    job::numbers::Numbering,
+use crate::{Batch, Cancelled, Job, job::numbers::Numbering};
+use batch_api::{
+    ElementId, JobId, Spec,
     listing::ranges,
     spec::{Array, InvalidArray, PLACEHOLDER},
 };
@@ -25,7 +25,7 @@ pub(super) struct StoredJob<'a> {
     shared: Option<(Spec, Vec<u64>)>,
     /// It stands beside the description, where release 0.4 ignores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    login: Option<crate::spec::Login>,
+    login: Option<batch_api::spec::Login>,
     /// Only an array of `sbatch` has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     numbering: Option<Numbering>,

@@ -9,7 +9,8 @@ pub(crate) mod restore;
 mod retention;
 pub(crate) mod shared;
 
-use crate::{Element, ElementId, JobId, scheduler::fair_share::Usage};
+use crate::{Element, scheduler::fair_share::Usage};
+use batch_api::{ElementId, JobId};
 use durable_core::RESTORED_KEY;
 use serde::Serialize;
 use std::fmt;

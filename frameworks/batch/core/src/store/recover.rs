@@ -2,10 +2,10 @@
 
 use super::{Key, job::StoredJob};
 use crate::{
-    Batch, Config, Element, ElementId, JobId, Phase,
-    spec::InvalidArray,
+    Batch, Config, Element, Phase,
     tasks::attempts::{Attempt, RankState},
 };
+use batch_api::{ElementId, JobId, spec::InvalidArray};
 use durable_core::Unreadable;
 use proto_types::{FrameworkId, Now, ids::InvalidId};
 use serde_json::from_slice;

@@ -1,7 +1,8 @@
 //! Deletes the records of jobs that ended long ago.
 
 use super::Key;
-use crate::{Batch, Job, JobId};
+use crate::{Batch, Job};
+use batch_api::JobId;
 use std::{collections::BTreeSet, sync::Arc};
 
 /// So many bytes of a job's script and environment count as much as one element.

@@ -3,7 +3,8 @@
 //! Release 0.4 cannot read such jobs, so a job only shares its parts if it arrives while the store is short of room.
 
 use super::{Key, json};
-use crate::{Batch, JobId, Spec, spec::Environment};
+use crate::Batch;
+use batch_api::{JobId, Spec, spec::Environment};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -1,7 +1,7 @@
 //! The state of an attempt's tasks. It is not stored, because the master reports it again.
 
 use super::{result::Ends, task_end::TaskEnd};
-use crate::slurm::ScriptFailure;
+use batch_api::slurm::ScriptFailure;
 use proto_types::{
     TaskId, TaskState, TaskStatus,
     status::Source,

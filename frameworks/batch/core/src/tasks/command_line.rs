@@ -1,8 +1,10 @@
 //! Builds a task's shell command line, which prepares the task and then executes the job's own command.
 
-use super::{Attempt, program, redirection::Redirection};
-use crate::Spec;
-use crate::slurm::{INTEL_PROXIES, OPEN_MPI_DAEMONS, Placeholders};
+use super::{Attempt, program};
+use batch_api::{
+    Redirection, Spec,
+    slurm::{INTEL_PROXIES, OPEN_MPI_DAEMONS, Placeholders},
+};
 use proto_types::{JobStart, task::Command};
 use std::fmt::Write;
 

@@ -1,6 +1,7 @@
 //! Tells executors about changes of running attempts. A message may be lost, so it is repeated while the attempt runs.
 
-use crate::{Batch, Body, Control, Element, ElementId, JobId, Preempted, RankId, Spec, tasks::attempts::RankState};
+use crate::{Batch, Body, Control, Element, Preempted, tasks::attempts::RankState};
+use batch_api::{ElementId, JobId, RankId, Spec};
 use proto_types::{
     AgentId, KillPolicy, TaskId,
     control::{PreemptionSignal, TaskControl},

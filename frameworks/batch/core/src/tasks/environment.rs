@@ -1,7 +1,7 @@
 //! What a task finds in its environment, under names of Proffer's own and under Slurm's, which many programs look for.
 
 use super::Attempt;
-use crate::slurm::{STEP_HOSTS, STEP_KEY};
+use batch_api::slurm::{STEP_HOSTS, STEP_KEY};
 use std::collections::BTreeMap;
 
 /// The environment of one task.

@@ -5,9 +5,8 @@ use super::{
     result::{AttemptResult, Circumstances, Stop},
     task_end::{Verdict, is_from_agent},
 };
-use crate::{
-    Batch, Element, ElementId, Ending, Grown, Job, Outcome, Phase, ResourceUsage, Spec, status::statistics::note_end,
-};
+use crate::{Batch, Element, Grown, Job, Phase, status::statistics::note_end};
+use batch_api::{ElementId, Ending, Outcome, ResourceUsage, Spec};
 use std::time::Duration;
 
 /// The attempt that follows another.

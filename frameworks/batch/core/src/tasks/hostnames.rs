@@ -1,6 +1,7 @@
 //! The node names of running jobs follow the hostnames of their agents.
 
-use crate::{Batch, Element, ElementId, Rank};
+use crate::{Batch, Element, Rank};
+use batch_api::ElementId;
 use proto_types::drain::AgentNotices;
 use std::sync::Arc;
 

@@ -2,10 +2,11 @@
 
 use super::{attempts, successors::ChainHead};
 use crate::{
-    Batch, Element, ElementId, Job, JobId, Phase,
+    Batch, Element, Job, Phase,
     scheduler::{nodes::Node, placement::Needs, round::Round},
     tasks::{Attempt, Placement},
 };
+use batch_api::{ElementId, JobId};
 use framework_core::Packing;
 use proto_types::{
     Resource, ResourceName, Resources, TaskId,

@@ -7,7 +7,6 @@ mod environment;
 mod finish;
 mod hostnames;
 pub(crate) mod launch;
-pub(crate) mod redirection;
 pub(crate) mod result;
 mod size;
 mod status_updates;
@@ -19,8 +18,9 @@ mod times;
 pub(crate) use command_line::explain_exit;
 pub(crate) use size::check_size;
 
-use crate::{
-    ANONYMOUS, Element, ElementId, Job, Rank, RankId,
+use crate::{Element, Job, Rank};
+use batch_api::{
+    ANONYMOUS, ElementId, RankId,
     policy::MpiDefault,
     slurm::{SCRIPT, SCRIPT_JOB, Variables},
 };

@@ -7,10 +7,7 @@
 //! 4. A cancellation or a preemption outranks all of that, unless it came later.
 
 use super::task_end::{TaskEnd, Verdict};
-use crate::{End, Ending, Outcome, slurm::Release};
-
-/// The clocks of two machines may differ by this much unnoticed, in milliseconds. Closer times have no certain order.
-pub const CLOCK_TOLERANCE_MS: u64 = 2000;
+use batch_api::{CLOCK_TOLERANCE_MS, End, Ending, Outcome, slurm::Release};
 
 /// The verdicts of interruptions. Each may be the cause of those after it, so the first that occurs is the result.
 const PRECEDENCE: [Verdict; 8] = [

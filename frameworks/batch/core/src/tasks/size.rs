@@ -1,7 +1,8 @@
 //! Rejects jobs whose tasks are too large to be launched.
 
 use super::{Attempt, MpiDefault, Placement};
-use crate::{Element, ElementId, Job, JobId, Spec, spec::InvalidSpec};
+use crate::{Element, Job};
+use batch_api::{ElementId, JobId, Spec, spec::InvalidSpec};
 use proto_types::{
     task::ARGUMENT_BYTES_MAX,
     weight::{BATCH_MAX, Weigh},

@@ -5,7 +5,8 @@ use super::{
     control::REPEAT_EVERY,
     task_end::{TaskEnd, Verdict, is_exit_before_epilog},
 };
-use crate::{Batch, Body, Element, ElementId, RankId, scheduler::fair_share, store::Key};
+use crate::{Batch, Body, Element, scheduler::fair_share, store::Key};
+use batch_api::{ElementId, RankId};
 use proto_types::{
     AgentId, FrameworkId, KillPolicy, Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query,
     status::Reason,
@@ -279,7 +280,7 @@ impl Batch {
 
 impl Attempt {
     /// The last attempt of an element, before any of its tasks has reported.
-    pub(crate) fn of(element: &Element, spec: &crate::Spec) -> Self {
+    pub(crate) fn of(element: &Element, spec: &batch_api::Spec) -> Self {
         let (each, per_node) = spec.needs();
         let each = fair_share::cost(&each);
         let per_node = fair_share::cost(&per_node);

@@ -3,10 +3,11 @@
 
 use super::attempts::Attempt;
 use crate::{
-    Batch, Element, ElementId, Job, JobId,
+    Batch, Element, Job,
     scheduler::round::{PartitionReservation, Round, TURNS_MAX},
     tasks::Placement,
 };
+use batch_api::{ElementId, JobId};
 use proto_types::{TaskId, time::Wall};
 
 /// The time that a chain is meant to take, in milliseconds. Other jobs and frameworks wait that long for its resources.

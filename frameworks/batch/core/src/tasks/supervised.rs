@@ -1,10 +1,8 @@
 //! The tasks of jobs that follow Slurm's conventions: one supervisor on each agent.
 
 use super::Attempt;
-use crate::{
-    Rank,
-    slurm::{EXPORTED, STEP_KEY, SUPERVISOR_CONFIG, Script, Slurm, SupervisorConfig, Variables},
-};
+use crate::Rank;
+use batch_api::slurm::{EXPORTED, STEP_KEY, SUPERVISOR_CONFIG, Script, Slurm, SupervisorConfig, Variables};
 use proto_types::{old_forms::SUPERVISOR_LINE, task::Command};
 
 /// The command of the supervisor on one agent. The other agents get the job's environment with each step.

@@ -1,6 +1,6 @@
 //! How and when one task of an attempt ended.
 
-use crate::{Outcome, slurm::TerminationReport};
+use batch_api::{Outcome, slurm::TerminationReport};
 use proto_types::{TaskState, TaskStatus, status::Reason};
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,5 +1,5 @@
 use super::*;
-use crate::{JobId, Redirection, Spec};
+use batch_api::{JobId, Redirection, Spec};
 
 /// The tasks of a job whose tasks have one placement each, on two agents.
 fn tasks(spec: &str, placements: &[(u32, &str, u32)]) -> Vec<Arc<TaskInfo>> {

@@ -2,9 +2,10 @@
 
 use super::task_end::{TaskEnd, is_from_agent};
 use crate::{
-    Batch, Element, ElementId, RankId,
+    Batch, Element,
     store::{self, Key},
 };
+use batch_api::{ElementId, RankId};
 use proto_types::TaskStatus;
 use std::time::Duration;
 

@@ -1,11 +1,14 @@
 //! The records of jobs: what has one, and that none is lost or doubled.
 
 use crate::world::World;
-use batch_core::{
-    Caller, Command, Config, Evidence, Input, JobId, RestoreCheck, SeenTask,
-    accounting::{Record, RecordKey, months},
+use batch_api::{
+    JobId,
     listing::{Listing, Part, Period, Selection, State},
     slurm::{StepRecord, StepReport},
+};
+use batch_core::{
+    Caller, Command, Config, Evidence, Input, RestoreCheck, SeenTask,
+    accounting::{Record, RecordKey, months},
 };
 use proto_types::{SchedulerEvent, TaskState, TaskStatus, status::Source, time::Wall};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};

@@ -1,7 +1,8 @@
 //! What begins when.
 
 use crate::world::World;
-use batch_core::{Command, JobId};
+use batch_api::JobId;
+use batch_core::Command;
 
 fn jobs(world: &World) -> Vec<&str> {
     world.running().into_iter().map(|task| task.split(['.', '_']).next().unwrap()).collect()

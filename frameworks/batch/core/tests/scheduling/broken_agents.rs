@@ -1,7 +1,8 @@
 //! The fault of a machine is not the result of a job.
 
 use crate::world::World;
-use batch_core::{Command, JobId, slurm::StepReport};
+use batch_api::{JobId, slurm::StepReport};
+use batch_core::Command;
 use proto_types::{
     AgentCondition, ConditionKind, TaskId, TaskState, TaskStatus,
     status::{Reason, Source},

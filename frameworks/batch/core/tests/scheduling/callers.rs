@@ -1,7 +1,8 @@
 //! What identified users may do.
 
 use crate::world::World;
-use batch_core::{Answer, Caller, Command, JobId, Refused, UnixUser};
+use batch_api::JobId;
+use batch_core::{Answer, Caller, Command, Refused, UnixUser};
 
 fn ask(world: &mut World, name: &str, command: Command) -> Result<Answer, Refused> {
     let caller = Caller::Local(UnixUser { name: name.to_owned(), uid: 7, is_operator: name == "root" });

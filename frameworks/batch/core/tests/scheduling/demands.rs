@@ -5,7 +5,8 @@ use crate::{
     usage_limits::{apply, submit},
     world::World,
 };
-use batch_core::{Command, Input, ProblemChecker, WantedState, policy::UtcTime};
+use batch_api::{WantedState, policy::UtcTime};
+use batch_core::{Command, Input, ProblemChecker};
 use proto_types::{AgentId, SchedulerEvent, demand::Demand, scheduling::Refusal};
 use serde_json::json;
 

@@ -4,7 +4,8 @@ use crate::{
     usage_limits::{apply, submit},
     world::World,
 };
-use batch_core::{Command, JobId};
+use batch_api::JobId;
+use batch_core::Command;
 use serde_json::{Value, json};
 use std::time::Duration;
 

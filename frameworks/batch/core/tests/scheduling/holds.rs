@@ -5,7 +5,8 @@ use crate::{
     usage_limits::{reason, runs, submit},
     world::World,
 };
-use batch_core::{Command, JobId, Refused};
+use batch_api::JobId;
+use batch_core::{Command, Refused};
 use serde_json::{Value, json};
 
 fn update(job: JobId, update: Value) -> Command {

@@ -1,7 +1,8 @@
 //! The mail that jobs cause.
 
 use crate::world::World;
-use batch_core::{Command, JobId};
+use batch_api::JobId;
+use batch_core::Command;
 use proto_types::TaskState;
 use serde_json::{Value, json};
 

@@ -1,10 +1,11 @@
 //! Jobs start only where they can end before maintenance.
 
 use crate::world::World;
-use batch_core::{
-    Caller, JobId,
+use batch_api::{
+    JobId,
     listing::{Reason, Selection},
 };
+use batch_core::Caller;
 use proto_types::{
     agent::{Drain, Unavailability},
     time::Wall,

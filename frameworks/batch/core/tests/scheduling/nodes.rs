@@ -2,7 +2,8 @@
 
 use crate::world::World;
 use access::{Identity, Kind};
-use batch_core::{Answer, Caller, Command, Input, JobId, NodeChange, NodeUpdate, Refused, UnixUser, WantedState};
+use batch_api::{JobId, NodeUpdate, WantedState};
+use batch_core::{Answer, Caller, Command, Input, NodeChange, Refused, UnixUser};
 use proto_types::{
     SchedulerEvent, TaskId, TaskState, TaskStatus,
     status::{Reason, Source},

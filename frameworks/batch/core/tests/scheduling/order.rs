@@ -4,7 +4,8 @@ use crate::{
     usage_limits::{apply, finish, reason, runs, submit},
     world::World,
 };
-use batch_core::{Caller, JobId};
+use batch_api::JobId;
+use batch_core::Caller;
 use serde_json::json;
 
 /// Two partitions with one agent each.

@@ -2,9 +2,8 @@
 
 use crate::world::World;
 use access::{Identity, Kind};
-use batch_core::{
-    Answer, Caller, Command, DeriveKey, JobId, Progress, Refused, Update, listing::Selection, slurm::STEP_KEY,
-};
+use batch_api::{JobId, Progress, Update, listing::Selection, slurm::STEP_KEY};
+use batch_core::{Answer, Caller, Command, DeriveKey, Refused};
 use proto_types::{FrameworkId, TaskId, TaskKey};
 use std::sync::Arc;
 

@@ -4,11 +4,11 @@ use crate::{
     usage_limits::{apply, runs, submit},
     world::World,
 };
-use batch_core::{
-    Caller,
+use batch_api::{
     listing::Amounts,
     pilots::{EmptyPilot, PilotPlan, PilotRequest},
 };
+use batch_core::Caller;
 use serde_json::json;
 
 const fn size(cpus: u64, mem: u64, gpus: u64) -> Amounts {

@@ -2,11 +2,12 @@
 
 use crate::world::World;
 use access::{Identity, Kind};
-use batch_core::{
-    Answer, Caller, Command, Input, JobId, Refused, Spec, UnixUser,
-    policy::{AgentPartitions, Policy, PolicyChange},
+use batch_api::{
+    JobId, Spec,
+    policy::{Policy, PolicyChange},
     slurm::Memory,
 };
+use batch_core::{Answer, Caller, Command, Input, Refused, UnixUser, policy::AgentPartitions};
 use proto_types::{AgentInfo, resources::parse_attributes};
 use serde_json::{Value, json};
 use std::sync::Arc;

@@ -1,7 +1,8 @@
 //! Which jobs make room for which, and what becomes of them.
 
 use crate::world::World;
-use batch_core::{Command, JobId, NodeChange, NodeUpdate, Outcome, WantedState, policy::PolicyChange};
+use batch_api::{JobId, NodeUpdate, Outcome, WantedState, policy::PolicyChange};
+use batch_core::{Command, NodeChange};
 use proto_types::TaskState;
 use serde_json::{Value, json};
 

@@ -4,7 +4,7 @@ use crate::{
     usage_limits::{apply, reason, runs, submit},
     world::World,
 };
-use batch_core::policy::UtcTime;
+use batch_api::policy::UtcTime;
 use serde_json::json;
 
 /// Ann has the agent `a` from 100 to 230 seconds after now.

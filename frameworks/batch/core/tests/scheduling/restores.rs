@@ -1,7 +1,8 @@
 //! The store is replaced with an older copy while the cluster keeps running.
 
 use crate::world::World;
-use batch_core::{Answer, Command, EndedJobs, Evidence, Input, JobId, RestoreCheck, SeenTask};
+use batch_api::JobId;
+use batch_core::{Answer, Command, EndedJobs, Evidence, Input, RestoreCheck, SeenTask};
 use durable_core::RESTORED_KEY;
 use proto_types::{AgentId, TaskState, TaskStatus, status::Source, time::Wall};
 use std::{collections::BTreeMap, sync::Arc};

@@ -1,7 +1,8 @@
 //! A job's result follows from how and when its tasks ended, and not from the arrival of their reports.
 
 use crate::world::World;
-use batch_core::{Command, End, Input, JobId, Outcome};
+use batch_api::{End, JobId, Outcome};
+use batch_core::{Command, Input};
 use proptest::prelude::*;
 use proto_types::{
     TaskId, TaskState, TaskStatus,

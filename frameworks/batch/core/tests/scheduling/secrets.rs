@@ -2,7 +2,8 @@
 
 use crate::world::World;
 use access::{Identity, Kind};
-use batch_core::{Caller, Input, JobId, SecretValues, Spec};
+use batch_api::{JobId, Spec};
+use batch_core::{Caller, Input, SecretValues};
 use std::sync::Arc;
 
 const JOB: &str = r#"{"command": ["a"], "array": "1-2%1",

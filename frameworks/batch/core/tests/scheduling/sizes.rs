@@ -4,7 +4,8 @@ use crate::{
     usage_limits::{apply, finish, reason, refusal, runs, submit},
     world::World,
 };
-use batch_core::{Command, JobId};
+use batch_api::JobId;
+use batch_core::Command;
 use proto_types::{TaskState, status::Reason};
 use serde_json::{Value, json};
 

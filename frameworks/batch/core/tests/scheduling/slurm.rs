@@ -1,7 +1,8 @@
 //! Jobs that follow Slurm's conventions.
 
 use crate::world::World;
-use batch_core::{Caller, Command, Input, JobId, Progress, listing::Selection, slurm::StepRecord};
+use batch_api::{JobId, Progress, listing::Selection, slurm::StepRecord};
+use batch_core::{Caller, Command, Input};
 use proto_types::{TaskId, TaskState, TaskStatus, status::Source};
 use serde_json::{Value, json};
 

@@ -1,7 +1,8 @@
 //! When and where a job would start.
 
 use crate::world::World;
-use batch_core::{Answer, Cluster, Command, FreeAgent, JobId, Spec, StartEstimate};
+use batch_api::{JobId, Spec, StartEstimate};
+use batch_core::{Answer, Cluster, Command, FreeAgent};
 use proto_types::{AgentId, AgentInfo};
 
 /// The seconds until the start and the hosts, or the reason.

@@ -1,7 +1,8 @@
 //! The store's budget, shared scripts and environments, and the archive.
 
 use crate::world::World;
-use batch_core::{Answer, Command, EndedJobs, Input, Job, JobId, PackedJob, Refused};
+use batch_api::JobId;
+use batch_core::{Answer, Command, EndedJobs, Input, Job, PackedJob, Refused};
 use serde_json::json;
 use std::sync::Arc;
 

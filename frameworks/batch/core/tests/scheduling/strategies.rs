@@ -4,7 +4,7 @@ use crate::{
     usage_limits::{apply, submit},
     world::World,
 };
-use batch_core::Spec;
+use batch_api::Spec;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

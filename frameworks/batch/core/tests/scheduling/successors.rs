@@ -1,10 +1,11 @@
 //! Short elements of arrays wait on their agents.
 
 use crate::world::World;
-use batch_core::{
-    Command, JobId,
+use batch_api::{
+    JobId,
     listing::{Selection, State},
 };
+use batch_core::Command;
 use proto_types::TaskState;
 
 const ARRAY: &str = r#"{"command": ["x"], "mem": 1, "array": "1-200"}"#;

@@ -1,11 +1,12 @@
 //! Changes of time limits and resources, by people and by retries, and suspensions.
 
 use crate::{preemption::apply, world::World};
-use batch_core::{
-    Answer, Caller, Command, JobId, Refused, UnixUser,
+use batch_api::{
+    JobId,
     listing::{Selection, State},
     policy::UtcTime,
 };
+use batch_core::{Answer, Caller, Command, Refused, UnixUser};
 use proto_types::{ResourceName, TaskState, status::Reason};
 use serde_json::{Value, json};
 

@@ -1,11 +1,12 @@
 //! The policy's limits and licences hold jobs, and say so.
 
 use crate::world::World;
-use batch_core::{
-    Caller, Cluster, Command, JobId, ProblemChecker,
+use batch_api::{
+    JobId,
     listing::{Selection, Target},
     policy::PolicyChange,
 };
+use batch_core::{Caller, Cluster, Command, ProblemChecker};
 use proto_types::{AgentInfo, TaskState};
 use serde_json::{Value, json};
 use std::sync::Arc;

@@ -5,7 +5,8 @@ use crate::{
     world::World,
 };
 use access::{Identity, Kind, OWNER};
-use batch_core::{Caller, Command, Input, JobId, UserState};
+use batch_api::JobId;
+use batch_core::{Caller, Command, Input, UserState};
 use std::sync::Arc;
 
 const JOB: &str = r#"{"command": ["a"]}"#;

@@ -1,6 +1,7 @@
 //! The framework with a small cluster around it.
 
-use batch_core::{Answer, Batch, Body, Command, Config, Event, Input, Job, JobId, Refused, RequestId, Spec, View};
+use batch_api::{JobId, Spec};
+use batch_core::{Answer, Batch, Body, Command, Config, Event, Input, Job, Refused, RequestId, View};
 use durable_core::{CommitNumber, Effect, Machine, ObjectWrite};
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Rejection, RejectionKind, Resources, Role, SchedulerEvent,
@@ -88,7 +89,7 @@ pub(crate) struct World {
     pub(crate) events: Vec<Event>,
     pub(crate) mail: Vec<batch_core::MailMessage>,
     /// What was sent to executors.
-    pub(crate) controls: Vec<batch_core::TaskControl>,
+    pub(crate) controls: Vec<batch_api::TaskControl>,
     pub(crate) loses_controls: bool,
     /// Whether only the test ends tasks.
     pub(crate) ignores_kills: bool,

@@ -5,7 +5,8 @@ use super::{
     PageContext, cells,
 };
 use axum::{Extension, response::Response};
-use batch_core::{Command, Job, JobId};
+use batch_api::JobId;
+use batch_core::{Command, Job};
 use proffer_server::gate::Caller;
 use proto_types::wording::count;
 use web_console::{Action, Fields, go_to};

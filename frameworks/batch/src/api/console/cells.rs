@@ -1,6 +1,7 @@
 //! How jobs and their parts look in tables.
 
-use batch_core::{Job, JobId, Rank};
+use batch_api::JobId;
+use batch_core::{Job, Rank};
 use proto_types::{
     subject::{Subject, SubjectKind},
     wording::span,

@@ -1,7 +1,8 @@
 //! The parts of a job: the elements of an array, or the tasks of a single job.
 
 use super::{PageContext, cells};
-use batch_core::{Element, End, Job, Outcome, RunDetail};
+use batch_api::{End, Outcome, RunDetail};
+use batch_core::{Element, Job};
 use framework_durable::now;
 use proffer_proto::v1;
 use proto_types::subject::{Subject, SubjectKind};

@@ -5,7 +5,8 @@ use super::{
     PageContext, actions, cells, elements, output, problem_of,
 };
 use axum::{extract::Path, response::Response};
-use batch_core::{Job, JobId, Refused};
+use batch_api::JobId;
+use batch_core::{Job, Refused};
 use framework_durable::now;
 use proto_types::{
     subject::SubjectKind,

@@ -19,7 +19,8 @@ use axum::{
     response::Response,
     routing::{get, post},
 };
-use batch_core::{Caller, Job, JobId, View};
+use batch_api::JobId;
+use batch_core::{Caller, Job, View};
 use framework_durable::{Problems, now};
 use proffer_proto::v1;
 use proffer_server::gate::{Need, Route};

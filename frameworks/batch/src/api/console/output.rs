@@ -3,7 +3,8 @@
 use super::{super::Failure, PageContext};
 use access::Permission;
 use axum::response::Response;
-use batch_core::{Job, RankId, Refused, RunDetail};
+use batch_api::{RankId, RunDetail};
+use batch_core::{Job, Refused};
 use proffer_proto::v1;
 use proto_types::{
     TaskId,

@@ -10,7 +10,7 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
-use batch_core::Spec;
+use batch_api::Spec;
 use proffer_server::gate::Caller;
 use serde_json::{Value, json};
 use std::{fmt::Display, str::FromStr, sync::Arc};

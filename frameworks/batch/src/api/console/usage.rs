@@ -3,7 +3,8 @@
 use super::{PageContext, TABS};
 use crate::api::{Failure, accounting};
 use axum::response::Response;
-use batch_core::accounting::{UsageSum, months};
+use batch_api::accounting::UsageSum;
+use batch_core::accounting::months;
 use framework_durable::now;
 use std::collections::BTreeMap;
 use web_console::{Body, Cell, List, Page, Section, places::encode};

@@ -3,7 +3,7 @@
 
 use super::spawn::{Texts, pending};
 use crate::Error;
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use nix::{
     fcntl::{FcntlArg, FdFlag, fcntl},
     libc,

@@ -11,7 +11,7 @@ pub(crate) mod running;
 pub(crate) mod spawn;
 
 use crate::{job_output, mpi::host_files, supervisor, symlinks};
-use batch_core::{Redirection, slurm::Variables};
+use batch_api::{Redirection, slurm::Variables};
 use nix::unistd::{AccessFlags, eaccess};
 use proto_types::JobStart;
 use std::{fs::File, io::ErrorKind, path::Path};

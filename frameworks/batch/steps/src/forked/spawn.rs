@@ -1,7 +1,7 @@
 //! Starts a job's command without copying the memory of this process.
 
 use crate::process::inherited;
-use batch_core::slurm::{Inherited, Variables};
+use batch_api::slurm::{Inherited, Variables};
 use nix::{
     errno::Errno,
     libc,

@@ -3,7 +3,7 @@
 //! With `-bootstrap slurm`, Hydra calls the job's replacement for `ssh` as if that were `srun`.
 
 use crate::{Allocation, Error};
-use batch_core::slurm::hostlist;
+use batch_api::slurm::hostlist;
 use nix::{
     sys::signal::{Signal, kill},
     unistd::getppid,
@@ -90,7 +90,7 @@ impl Proxies {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use batch_core::slurm::{STEP_HOSTS, STEP_KEY};
+    use batch_api::slurm::{STEP_HOSTS, STEP_KEY};
     use std::{fs, io::Read};
 
     fn read(line: &str) -> Result<Option<Proxies>, Error> {

@@ -9,7 +9,7 @@
 
 use super::hydra;
 use crate::{protocol::messages::Task, supervisor::LOCAL};
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use std::{
     ffi::OsStr,
     fs, io,

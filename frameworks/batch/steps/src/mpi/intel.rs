@@ -5,7 +5,7 @@
 
 use super::host_files::write_once;
 use crate::supervisor::LOCAL;
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use std::{
     fs::{self, Permissions},
     io,

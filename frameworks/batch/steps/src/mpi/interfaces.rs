@@ -3,7 +3,7 @@
 //! The libraries try every interface. Docker's bridge has the same address on each machine, so a rank that calls
 //! another one there reaches its own machine, and hangs or fails.
 
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use nix::{
     ifaddrs::{InterfaceAddress, getifaddrs},
     net::if_::InterfaceFlags,

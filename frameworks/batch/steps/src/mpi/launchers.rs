@@ -5,7 +5,7 @@ use crate::{
     Host,
     symlinks::{JOB_DIRECTORY, REMOTE_SHELL},
 };
-use batch_core::slurm::{INTEL_PROXIES, OPEN_MPI_DAEMONS, Variables};
+use batch_api::slurm::{INTEL_PROXIES, OPEN_MPI_DAEMONS, Variables};
 use nix::{
     ifaddrs::{InterfaceAddress, getifaddrs},
     net::if_::InterfaceFlags,

@@ -15,7 +15,7 @@ use crate::{
     remote_shell,
     step::Step,
 };
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use std::path::Path;
 
 /// The prefixes of the variables that connect a rank to its PMIx server.

@@ -2,7 +2,7 @@
 
 use super::python_modules;
 use crate::{shell_words, symlinks::find_program};
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use std::{
     collections::BTreeSet,
     fs::File,

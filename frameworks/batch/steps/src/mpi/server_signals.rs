@@ -4,7 +4,7 @@
 //! MPI would abort the ranks before they have written their checkpoints. These processes end after the ranks instead.
 
 use crate::forked::running::JOB_SIGNALS;
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use nix::sys::signal::{SigHandler, SigSet, signal};
 
 /// The variable that marks such a process. All that `mpirun` starts inherits it, but the ranks do not.

@@ -1,6 +1,6 @@
 //! What a process passes on to the processes that it starts on agents: variables, umask and limits.
 
-use batch_core::slurm::{Inherited, Variables};
+use batch_api::slurm::{Inherited, Variables};
 use nix::sys::{
     resource::{Resource, getrlimit, setrlimit},
     stat::{Mode, umask},

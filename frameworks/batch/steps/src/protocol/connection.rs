@@ -8,7 +8,7 @@ use super::{
     wire::{self, Kind, Request},
 };
 use crate::{Allocation, Error, Host};
-use batch_core::slurm::{SECURED_KEY, Variables, is_credential};
+use batch_api::slurm::{SECURED_KEY, Variables, is_credential};
 use nix::{
     sys::socket::{setsockopt, sockopt},
     unistd::Uid,

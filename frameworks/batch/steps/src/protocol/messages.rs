@@ -1,7 +1,7 @@
 //! The requests to a supervisor, and its answers.
 
 use crate::process::inherited;
-use batch_core::slurm::Inherited;
+use batch_api::slurm::Inherited;
 use serde::{Deserialize, Serialize};
 
 /// What a client asks a supervisor to do.

@@ -7,7 +7,7 @@ use crate::{
         wire::{self, Frame},
     },
 };
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use nix::libc;
 use std::{convert::Infallible, io, sync::Arc};
 use tokio::{

@@ -5,7 +5,7 @@ use crate::{
     Allocation,
     protocol::messages::{Grant, Mpi, Share, Stream, Task},
 };
-use batch_core::slurm::{Placeholders, Variables, repeated};
+use batch_api::slurm::{Placeholders, Variables, repeated};
 use std::{
     net::ToSocketAddrs,
     path::{Path, PathBuf},

@@ -23,7 +23,7 @@ use crate::{
         wire::{self, Kind},
     },
 };
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use layout::Layout;
 use mpi_support::MpiSupport;
 use running::Running;

@@ -2,7 +2,7 @@
 
 use super::Step;
 use crate::{Error, mpi::search::Search, protocol::messages::Mpi};
-use batch_core::policy::MpiDefault;
+use batch_api::policy::MpiDefault;
 use std::path::{Path, PathBuf};
 
 /// What Open MPI 4 and 5 print in a step without PMIx. They leave no other trace, and their advice is to rebuild them.

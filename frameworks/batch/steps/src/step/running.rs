@@ -18,7 +18,7 @@ use crate::{
     },
     supervisor::time_limit::is_preempted,
 };
-use batch_core::{
+use batch_api::{
     ResourceUsage,
     slurm::{STEP_GRACE, StepResult},
 };

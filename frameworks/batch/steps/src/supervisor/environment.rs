@@ -6,7 +6,7 @@ use crate::{
     process::gpus,
     symlinks,
 };
-use batch_core::slurm::{EXPORTED, SCRIPT, SCRIPT_JOB, SUPERVISOR_CONFIG, Variables};
+use batch_api::slurm::{EXPORTED, SCRIPT, SCRIPT_JOB, SUPERVISOR_CONFIG, Variables};
 use nix::unistd::{Gid, Uid, User};
 use std::{
     io,

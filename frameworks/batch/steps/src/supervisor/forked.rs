@@ -6,7 +6,7 @@ use crate::{
     forked::{handover, is_plain_file, running::Running, spawn::Program},
     symlinks,
 };
-use batch_core::slurm::{SCRIPT, SCRIPT_JOB, SUPERVISOR_CONFIG, Script, SupervisorConfig, Variables};
+use batch_api::slurm::{SCRIPT, SCRIPT_JOB, SUPERVISOR_CONFIG, Script, SupervisorConfig, Variables};
 use serde::{Deserialize, Serialize};
 use std::{
     fs::{self, File},

@@ -3,7 +3,7 @@
 //! Agents only serve files of the sandbox. With the copy, the console and the history can show a job's latest lines.
 
 use crate::forked::handover;
-use batch_core::slurm::Script;
+use batch_api::slurm::Script;
 use nix::sys::statvfs::statvfs;
 use std::{
     fs::{self, File},

@@ -34,7 +34,7 @@ use crate::{
     },
     release,
 };
-use batch_core::slurm::{
+use batch_api::slurm::{
     Release, SUPERVISOR_CONFIG, ScriptFailure, SupervisorConfig, TerminationReport, Variables, Warning,
 };
 use environment::NodeEnvironment;

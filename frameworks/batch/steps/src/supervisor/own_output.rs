@@ -4,7 +4,7 @@
 //! so a script that searches or copies its own output would miss the end.
 
 use crate::shell_words;
-use batch_core::slurm::Script;
+use batch_api::slurm::Script;
 use proffer_os::relay::Relay;
 use std::{fs::File, io};
 

@@ -1,7 +1,7 @@
 //! Prepares the processes of scripts and tasks.
 
 use crate::{mpi::server_signals, process::inherited, protocol::messages::Task, symlinks};
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use nix::{
     libc,
     sched::{CpuSet, sched_getaffinity, sched_setaffinity},

@@ -5,7 +5,7 @@ use crate::protocol::{
     connection,
     messages::{Grant, StepRequest},
 };
-use batch_core::{
+use batch_api::{
     listing::ranges,
     slurm::{STEP_FILE, STEP_TEXT_MAX, STEPS_MAX, ScriptFailure, StepRecord, StepReport, StepResult},
 };

@@ -12,7 +12,7 @@ use super::{
     time_limit::{TimeLimit, is_preempted},
 };
 use crate::{Error, forked::handover::Handover, process::child, protocol::messages::Task, script_download};
-use batch_core::slurm::{SCRIPT, SCRIPT_JOB, Script};
+use batch_api::slurm::{SCRIPT, SCRIPT_JOB, Script};
 use nix::{
     sys::stat::{Mode, umask},
     unistd::Pid,

@@ -10,7 +10,7 @@ use crate::{
         wire::{self, Kind, Request},
     },
 };
-use batch_core::slurm::{Release, StepResult, Variables};
+use batch_api::slurm::{Release, StepResult, Variables};
 use std::{
     future::pending,
     io,

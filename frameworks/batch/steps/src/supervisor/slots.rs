@@ -1,7 +1,7 @@
 //! Places steps on a job's cpus and GPUs. No two steps share one, unless they ask to overlap.
 
 use crate::protocol::messages::{Grant, Share, StepRequest};
-use batch_core::{slurm::Capacity, spec::TASKS_MAX};
+use batch_api::{slurm::Capacity, spec::TASKS_MAX};
 use std::{cmp::Reverse, collections::BTreeSet};
 
 /// The cpus and GPUs of a job.
@@ -103,7 +103,7 @@ impl Slots {
     }
 
     fn refusal(&self, request: &StepRequest) -> NeverFits {
-        let list = |count: fn(&Capacity) -> u32| batch_core::slurm::repeated(self.capacities.iter().map(count));
+        let list = |count: fn(&Capacity) -> u32| batch_api::slurm::repeated(self.capacities.iter().map(count));
         let (wanted, present) = match request.gpus_per_task.max(request.gpus_per_node) {
             0 => (String::new(), String::new()),
             gpus => (format!(", GPUs: {gpus}"), format!("; GPUs: {}", list(|one| one.gpus))),

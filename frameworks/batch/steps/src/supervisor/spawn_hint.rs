@@ -3,7 +3,7 @@
 //! Without `mpirun`, Open MPI 4 forgets that the spawning process takes a slot, and overfills the first agent. No setting
 //! corrects that without changing what `mpirun` does, and its own message only suggests options of `mpirun`.
 
-use batch_core::slurm::Script;
+use batch_api::slurm::Script;
 use std::{
     fs::{self, File},
     io::{self, Read, Seek, SeekFrom, Write},

@@ -12,7 +12,7 @@ use crate::{
     },
     step::terminal,
 };
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use nix::{
     fcntl::{FcntlArg, OFlag, fcntl},
     pty::openpty,

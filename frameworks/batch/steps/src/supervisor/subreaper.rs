@@ -4,7 +4,7 @@
 //! subreaper stands between the supervisor and each task, and adopts the task's orphans. Over a socket, it reports the
 //! task's process id and then its exit. It ends after the last process, or when the supervisor closes the socket.
 
-use batch_core::ResourceUsage;
+use batch_api::ResourceUsage;
 use nix::{
     errno::Errno,
     libc,

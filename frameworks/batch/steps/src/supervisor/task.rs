@@ -14,7 +14,7 @@ use crate::{
     },
     step::terminal,
 };
-use batch_core::slurm::Variables;
+use batch_api::slurm::Variables;
 use nix::{libc, sys::signal::killpg, unistd::Pid};
 use proffer_os::memory::OomKills;
 use std::{

@@ -1,6 +1,6 @@
 //! The time limit of a job, which may change while it runs. The executor enforces it, and shows changes in the sandbox.
 
-use batch_core::TaskControl;
+use batch_api::TaskControl;
 use proto_types::old_forms;
 use std::{
     path::Path,

@@ -1,10 +1,11 @@
 //! The batch framework's core with one agent.
 
 use anyhow::{Context, Result, ensure};
-use batch_core::{
-    Batch, Body, Command, Config, Input, RequestId, Spec,
+use batch_api::{
+    Spec,
     policy::{Policy, PolicyChange},
 };
+use batch_core::{Batch, Body, Command, Config, Input, RequestId};
 use durable_core::{Effect, Machine};
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Resources, Role, SchedulerEvent, TaskId, TaskState,

@@ -4,7 +4,7 @@ mod cluster;
 
 use crate::{Cost, Operation};
 use anyhow::{Result, ensure};
-use batch_core::{
+use batch_api::{
     Spec,
     policy::{Account, Limits, Policy},
 };

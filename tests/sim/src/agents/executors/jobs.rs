@@ -6,10 +6,11 @@ use crate::{
     kernel::{Event, hosts::AgentIndex},
     world::World,
 };
-use batch_core::{
-    CLOCK_TOLERANCE_MS, Command, RankId, RequestId,
+use batch_api::{
+    CLOCK_TOLERANCE_MS, RankId,
     slurm::{Release, SUPERVISOR_CONFIG, StepRecord, StepReport, SupervisorConfig, TerminationReport},
 };
+use batch_core::{Command, RequestId};
 use proto_types::{KillPolicy, TaskInfo, TaskKey, TaskStatus};
 use std::time::Duration;
 

@@ -6,7 +6,8 @@ use crate::{
     kernel::{Event, rng::SeededRng},
     world::World,
 };
-use batch_core::{ANONYMOUS, Command, JobId, RequestId, Spec, policy::PolicyChange};
+use batch_api::{ANONYMOUS, JobId, Spec, policy::PolicyChange};
+use batch_core::{Command, RequestId};
 
 /// The user submits nothing while so many jobs have not ended.
 const UNENDED_MAX: usize = 12;

@@ -1,7 +1,7 @@
 //! A policy for the batch framework, and jobs that run into its limits and preempt each other.
 
 use crate::{agents::executors::PLAN_VARIABLE, kernel::rng::SeededRng};
-use batch_core::{
+use batch_api::{
     Spec,
     policy::{ALL_AGENTS, Account, Limits, Partition, Policy, Preemption, Qos, Time},
 };

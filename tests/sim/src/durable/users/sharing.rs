@@ -7,7 +7,7 @@ use crate::{
     kernel::{Event, rng::SeededRng},
     world::World,
 };
-use batch_core::{
+use batch_api::{
     ANONYMOUS, Spec,
     policy::{Policy, PolicyChange, Preemption, Qos, Time},
 };

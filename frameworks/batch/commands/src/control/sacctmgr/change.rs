@@ -13,7 +13,7 @@ use crate::{
         setting::{Operator, Rejected, Setting, items, lookup},
     },
 };
-use batch_core::policy::{AdminLevel, Limits, NORMAL_QOS, Policy, Qos, Time, User};
+use batch_api::policy::{AdminLevel, Limits, NORMAL_QOS, Policy, Qos, Time, User};
 
 const ACCOUNT: [&str; 6] = ["Parent", "Description", "Fairshare", "Shares", "QOSLevel", "DefaultQOS"];
 const USER: [&str; 6] = ["DefaultAccount", "DefaultQOS", "Fairshare", "Shares", "QOSLevel", "AdminLevel"];

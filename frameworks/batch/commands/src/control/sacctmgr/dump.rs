@@ -5,7 +5,7 @@ use crate::{
     policy::limits::{per_user_in, resources, resources_per_job},
     report::format::notation::clock,
 };
-use batch_core::{
+use batch_api::{
     policy::{Account, Limits, NORMAL_QOS, Policy, Qos, QosGrants},
     slurm::CLUSTER,
 };

@@ -1,7 +1,7 @@
 //! The settings `QOS` and `DefaultQOS` of accounts and users.
 
 use crate::policy::setting::{Operator, Rejected, Setting, items};
-use batch_core::policy::{NORMAL_QOS, Policy, QosGrants};
+use batch_api::policy::{NORMAL_QOS, Policy, QosGrants};
 use std::collections::BTreeSet;
 
 /// Applies `QOS=`, `QOS+=` or `QOS-=`. An empty list means the inherited one.

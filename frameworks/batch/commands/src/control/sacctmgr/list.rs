@@ -16,7 +16,7 @@ use crate::{
         table::{Field, Style},
     },
 };
-use batch_core::{
+use batch_api::{
     policy::{AdminLevel, Limits, NORMAL_QOS, Policy, Qos},
     slurm::CLUSTER,
 };

@@ -11,7 +11,7 @@ use crate::{
     Failure,
     policy::setting::{Operator, Setting, lookup},
 };
-use batch_core::policy::Policy;
+use batch_api::policy::Policy;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The largest dump, in bytes. A policy has at most a quarter of this.

@@ -17,7 +17,7 @@ use crate::{
     policy::setting::{Setting, lookup},
     report::{arguments, entry, format::table::Style, users},
 };
-use batch_core::{CallerIdentity, policy::Policy, slurm::CLUSTER};
+use batch_api::{CallerIdentity, policy::Policy, slurm::CLUSTER};
 use clap::Parser;
 use request::{Entity, Request, Verb};
 use std::io::Read;

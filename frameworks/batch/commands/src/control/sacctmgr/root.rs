@@ -2,7 +2,7 @@
 
 use super::grants;
 use crate::policy::setting::{Operator, Rejected, Setting, lookup};
-use batch_core::policy::{Account, Policy};
+use batch_api::policy::{Account, Policy};
 
 pub(super) const ROOT: &str = "root";
 

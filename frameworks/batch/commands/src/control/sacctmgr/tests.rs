@@ -2,7 +2,7 @@
 
 use super::{change::apply, dump, load, request::Request, unstored};
 use crate::policy::limits;
-use batch_core::policy::{AdminLevel, Limits, Policy, Time};
+use batch_api::policy::{AdminLevel, Limits, Policy, Time};
 
 fn run(policy: &mut Policy, lines: &str) -> Result<(), String> {
     for line in lines.lines() {

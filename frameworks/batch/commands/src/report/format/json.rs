@@ -5,7 +5,7 @@ use crate::{
     Failure, SLURM_VERSION,
     report::{arguments::Step, entry::Entry, nodes, sacct::fields::Record},
 };
-use batch_core::{
+use batch_api::{
     listing::{Amounts, Node},
     slurm::CLUSTER,
 };

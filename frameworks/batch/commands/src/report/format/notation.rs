@@ -1,7 +1,7 @@
 //! Writes times, sizes and resources as Slurm does.
 
 use crate::report::arguments::variable;
-use batch_core::listing::Amounts;
+use batch_api::listing::Amounts;
 use jiff::{Timestamp, tz::TimeZone};
 use std::sync::LazyLock;
 

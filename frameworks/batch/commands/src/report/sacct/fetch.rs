@@ -4,7 +4,7 @@ use crate::{
     BatchClient, Failure, Refusal,
     report::{entry, users},
 };
-use batch_core::{
+use batch_api::{
     accounting::AccountingListing,
     listing::{Listing, Selection},
 };

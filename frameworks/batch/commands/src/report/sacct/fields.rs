@@ -9,7 +9,7 @@ use crate::report::{
     },
     steps::StepEntry,
 };
-use batch_core::{
+use batch_api::{
     Ending, Outcome, ResourceUsage,
     listing::{Amounts, State},
     slurm::CLUSTER,

@@ -15,7 +15,7 @@ use super::{
     users,
 };
 use crate::{Failure, failure::print, options::begin::Begin};
-use batch_core::listing::{Period, Selection};
+use batch_api::listing::{Period, Selection};
 use clap::Parser;
 use fields::{DETAILED, FIELDS, Record, UNRECORDED};
 use nix::unistd::Uid;

@@ -1,6 +1,6 @@
 //! The period that `sacct` shows, and `--truncate`.
 
-use batch_core::listing::{Period, Row, State};
+use batch_api::listing::{Period, Row, State};
 
 /// A period whose ends are whole seconds, because `sacct` prints no fractions.
 #[derive(Debug, Clone, Copy)]
@@ -49,7 +49,7 @@ const fn whole_seconds(time_ms: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use batch_core::{
+    use batch_api::{
         JobId, Outcome,
         listing::{Part, Reason, Run},
     };

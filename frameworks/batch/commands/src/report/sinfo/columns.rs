@@ -12,7 +12,7 @@ use crate::{
         partitions::Group,
     },
 };
-use batch_core::{
+use batch_api::{
     listing::{Node, NodeState},
     policy::Time,
     slurm::CLUSTER,

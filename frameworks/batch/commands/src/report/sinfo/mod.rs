@@ -13,7 +13,7 @@ use super::{
     partitions::{self, Group},
 };
 use crate::{BatchClient, Failure, failure::print};
-use batch_core::{listing::Node, slurm::CLUSTER};
+use batch_api::{listing::Node, slurm::CLUSTER};
 use clap::Parser;
 use columns::{COLUMNS, SIZES, SUMS};
 use std::{

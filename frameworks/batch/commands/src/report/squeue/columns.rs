@@ -7,7 +7,7 @@ use crate::report::{
         notation::{limit, moment, or_null, short_clock},
     },
 };
-use batch_core::{Outcome, listing::State, slurm::CLUSTER};
+use batch_api::{Outcome, listing::State, slurm::CLUSTER};
 
 /// The names of the columns that need a row's details.
 pub(super) const DETAILED: &[&str] = &[

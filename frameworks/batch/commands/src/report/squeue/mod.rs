@@ -13,7 +13,7 @@ use super::{
     steps, users,
 };
 use crate::{BatchClient, Failure, failure::print, outage::Call};
-use batch_core::{
+use batch_api::{
     listing::{Listing, Period, Selection, State, Target},
     slurm::CLUSTER,
 };

@@ -1,7 +1,7 @@
 //! Groups the sums of a period into the lines of a report.
 
 use super::request::{Report, Request};
-use batch_core::{accounting::UsageSum, policy::Policy};
+use batch_api::{accounting::UsageSum, policy::Policy};
 use std::collections::BTreeMap;
 
 /// The top of the tree of accounts. Jobs without an account count directly for it.
@@ -71,7 +71,7 @@ fn tree(request: &Request, policy: &Policy, sums: &[UsageSum]) -> Vec<UsageSum> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use batch_core::policy::Account;
+    use batch_api::policy::Account;
 
     fn report(line: &str) -> Vec<String> {
         let mut policy = Policy::default();

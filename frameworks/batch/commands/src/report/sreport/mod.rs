@@ -11,7 +11,7 @@ use super::{
     },
 };
 use crate::{BatchClient, Failure, Refusal, failure::print};
-use batch_core::{accounting::UsageSum, listing::Amounts, slurm::CLUSTER};
+use batch_api::{accounting::UsageSum, listing::Amounts, slurm::CLUSTER};
 use clap::Parser;
 use nix::unistd::User;
 use request::{Report, Request, abbreviates};

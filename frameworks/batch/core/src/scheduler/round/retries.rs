@@ -1,7 +1,8 @@
 //! Finds other agents for a retry. An agent on which jobs fail at once is always free, and would get all retries.
 
 use super::{Round, Search};
-use crate::{Element, Job, Outcome, View};
+use crate::{Element, Job, View};
+use batch_api::Outcome;
 use proto_types::AgentId;
 
 impl Job {

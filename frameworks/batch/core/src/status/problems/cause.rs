@@ -1,9 +1,10 @@
 //! Why a job can never start, and what to do about it.
 
 use crate::{
-    Job, JobId, View,
+    Job, View,
     scheduler::placement::{Needs, NodeResources},
 };
+use batch_api::JobId;
 use proto_types::{
     AgentInfo, ResourceName, Role, Scalar,
     resources::{Limits, Quantities},

@@ -9,10 +9,9 @@ pub use cause::Cluster;
 pub(crate) use cause::amounts;
 pub(crate) use stuck::UnknownTasks;
 
-use crate::{
-    Job, JobId, View,
-    dependencies::DependencyState,
-    scheduler::placement::Shape,
+use crate::{Job, View, dependencies::DependencyState, scheduler::placement::Shape};
+use batch_api::{
+    JobId,
     spec::{Condition, Dependency},
 };
 use cause::Cause;

@@ -1,7 +1,8 @@
 //! Jobs whose tasks are unknown or unreachable, and a queue that does not move.
 
 use super::{NAMED_MAX, ProblemChecker};
-use crate::{Batch, Job, JobId, View, tasks::attempts::RankState};
+use crate::{Batch, Job, View, tasks::attempts::RankState};
+use batch_api::JobId;
 use imbl::OrdMap;
 use proto_types::{
     Now,

@@ -2,9 +2,10 @@
 
 use super::SeenTask;
 use crate::{
-    Batch, Element, ElementId, Job, Phase, Rank, RankId,
+    Batch, Element, Job, Phase, Rank,
     tasks::{attempts::Attempt, task_end::Verdict},
 };
+use batch_api::{ElementId, RankId};
 use proto_types::TaskStatus;
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -8,7 +8,8 @@ mod adopt;
 mod report;
 
 use super::Key;
-use crate::{Answer, Batch, Body, ElementId, JobId, RankId, store, tasks::task_end::Verdict};
+use crate::{Answer, Batch, Body, store, tasks::task_end::Verdict};
+use batch_api::{ElementId, JobId, RankId};
 use proto_types::{TaskId, TaskState, TaskStatus, status::Reason, time::Wall};
 use serde::{Deserialize, Serialize};
 use std::{
