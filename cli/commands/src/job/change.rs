@@ -2,10 +2,10 @@
 
 use super::target::find_job;
 use anyhow::Result;
+use batch_api::Changed;
 use batch_commands::BatchOption;
 use clap::Args;
 use reqwest::Method;
-use serde_json::Value;
 use std::process::ExitCode;
 
 /// Jobs that something is done to.
@@ -59,7 +59,7 @@ pub(super) async fn prioritise(Priority { batch, job, priority }: Priority) -> R
     let query = [("value", priority.to_string())];
     let client = batch.client()?;
     let id = find_job(&client, &job).await?.job.to_string();
-    client.ask::<Value>(Method::POST, &[&id, "priority"], &query, None).await?;
+    client.ask::<Changed>(Method::POST, &[&id, "priority"], &query, None).await?;
     eprintln!("job {id} has priority {priority}");
     Ok(ExitCode::SUCCESS)
 }
@@ -75,16 +75,17 @@ async fn each(targets: &Targets, action: Action, done: &str) -> Result<ExitCode>
         let id = target.job.to_string();
         let query: Vec<(&str, String)> =
             target.elements.iter().map(|elements| ("elements", elements.to_string())).collect();
-        let answer: Value = match action {
+        let answer: Changed = match action {
             Action::Cancel => client.ask(Method::DELETE, &[&id], &query, None).await?,
             Action::Requeue => client.ask(Method::POST, &[&id, "requeue"], &query, None).await?,
             Action::Hold | Action::Release => {
                 client.hold(target.job, target.elements.as_ref(), matches!(action, Action::Hold)).await?
             }
         };
-        match answer["elements"].as_u64() {
-            Some(0) => eprintln!("job {target}: nothing is left to be {done}"),
-            _ => eprintln!("job {target} is {done}"),
+        if answer.elements == 0 {
+            eprintln!("job {target}: nothing is left to be {done}");
+        } else {
+            eprintln!("job {target} is {done}");
         }
     }
     Ok(ExitCode::SUCCESS)

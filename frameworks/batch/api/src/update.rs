@@ -1,4 +1,4 @@
-//! The request that changes a job, as `scontrol update` does.
+//! The request that changes a job, as `scontrol update` does, and the answer to all changes.
 
 use crate::{
     Resize,
@@ -63,4 +63,11 @@ impl Update {
         let (hold, release) = if is_held { (Some(elements), None) } else { (None, Some(elements)) };
         Self { hold, release, ..Self::default() }
     }
+}
+
+/// The answer to a change of jobs or agents.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Changed {
+    /// The number of affected elements or agents, or 1 for a setting of the whole job.
+    pub elements: u32,
 }

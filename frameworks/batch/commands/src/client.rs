@@ -1,6 +1,8 @@
 //! Speaks HTTP to the batch framework.
 
-use batch_api::{CallerIdentity, JobId, Progress, Submitted, Update, listing::Node, spec::Array};
+use batch_api::{
+    CallerIdentity, Changed, JobId, Progress, RefusalBody, Service, Submitted, Update, listing::Node, spec::Array,
+};
 use clap::Args;
 use proffer_client::{
     api_address::ApiAddress,
@@ -171,11 +173,12 @@ fn read<T: DeserializeOwned>(answer: &Answer) -> Result<T, Refusal> {
     }
     if !answer.status.is_success() {
         // A missing job is named; marathon-lite and other servers only say that they know no such address.
-        let said = answer.json()["message"].as_str().filter(|said| *said != "URI not found").map(str::to_owned);
+        let body = serde_json::from_slice::<RefusalBody>(&answer.body).ok();
+        let said = body.as_ref().map(|body| body.message.clone()).filter(|said| said != "URI not found");
         let message = said.unwrap_or_else(|| {
             format!("the server at this address is not a batch framework (status {status}); name another with --batch")
         });
-        if answer.json()["unavailable"] == "database" {
+        if body.is_some_and(|body| body.unavailable == Some(Service::Database)) {
             return Err(Refusal::NoDatabase(message));
         }
         return Err(Refusal::Refused { status, message });
@@ -290,7 +293,7 @@ impl BatchClient {
         }
     }
 
-    pub async fn hold(&self, job: JobId, elements: Option<&Array>, is_held: bool) -> Result<Value, Refusal> {
+    pub async fn hold(&self, job: JobId, elements: Option<&Array>, is_held: bool) -> Result<Changed, Refusal> {
         let job = job.to_string();
         let action = if is_held { "hold" } else { "release" };
         let Some(elements) = elements else { return self.ask(Method::POST, &[&job, action], &[], None).await };
@@ -310,7 +313,7 @@ impl BatchClient {
     /// Sends an update. Returns false if the framework is too old for one of its fields.
     pub(crate) async fn try_update(&self, job: JobId, update: &Update) -> Result<bool, Refusal> {
         let body = serde_json::to_value(update).unwrap_or_default();
-        match self.ask::<Value>(Method::POST, &[&job.to_string(), "update"], &[], Some(&body)).await {
+        match self.ask::<Changed>(Method::POST, &[&job.to_string(), "update"], &[], Some(&body)).await {
             Err(Refusal::Refused { status: 400, message }) if message.contains("unknown field") => Ok(false),
             answer => answer.map(|_| true),
         }

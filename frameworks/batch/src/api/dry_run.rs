@@ -1,17 +1,15 @@
 //! Dry runs: where running jobs would go if some agents were taken away.
 
-use super::{
-    Failure, body,
-    jobs::{JsonResult, LeaderTerm},
-};
+use super::{Failure, body, jobs::LeaderTerm};
 use axum::{Extension, Json, body::Body, http::StatusCode};
 use framework_durable::{
     dry_run::{self, Permit},
     now,
 };
+use serde_json::Value;
 use tokio::task::spawn_blocking;
 
-pub(super) async fn answer(Extension(term): LeaderTerm, body: Body) -> JsonResult {
+pub(super) async fn answer(Extension(term): LeaderTerm, body: Body) -> Result<Json<Value>, Failure> {
     let body = body::bytes(body, body::USUAL).await?;
     let permit = Permit::acquire().await;
     let scenario = dry_run::scenario(&mut term.operator.clone(), &body).await;

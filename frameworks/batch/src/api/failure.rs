@@ -6,9 +6,9 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
+use batch_api::{RefusalBody, Service};
 use batch_core::Refused;
 use framework_durable::proxy::RequestError;
-use serde_json::json;
 
 /// A status and `{"message": ...}`, with the field that is wrong.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub(crate) struct Failure {
     /// Whether the request has not reached a leader, so that the client may send it again.
     is_unsent: bool,
     /// The part that the framework could not use.
-    unavailable: Option<&'static str>,
+    unavailable: Option<Service>,
 }
 
 impl Failure {
@@ -38,7 +38,7 @@ impl Failure {
 
     /// The accounting's database is away. Clients would repeat a request with status 503 for a long time.
     pub(crate) fn no_database(message: impl Into<String>) -> Self {
-        Self { unavailable: Some("database"), ..Self::new(StatusCode::INTERNAL_SERVER_ERROR, message) }
+        Self { unavailable: Some(Service::Database), ..Self::new(StatusCode::INTERNAL_SERVER_ERROR, message) }
     }
 
     /// It may be otherwise in a moment, and the request has changed nothing, so clients send it again.
@@ -76,13 +76,7 @@ impl From<web_console::Failure> for Failure {
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        let mut body = json!({ "message": self.message });
-        if let Some(field) = self.field {
-            body["field"] = field.into();
-        }
-        if let Some(part) = self.unavailable {
-            body["unavailable"] = part.into();
-        }
+        let body = RefusalBody { field: self.field, message: self.message.clone(), unavailable: self.unavailable };
         let refusal = (self.status == StatusCode::FORBIDDEN).then_some(Extension(Forbidden(self.message)));
         let retry = self.is_unsent.then_some([(header::RETRY_AFTER, "1")]);
         (self.status, refusal, retry, Json(body)).into_response()

@@ -13,14 +13,13 @@ use axum::{
     extract::{Path, Query},
     http::StatusCode,
 };
-use batch_api::{ANONYMOUS, JobDetail, JobId, JobSummary, Outcome, Spec, Submitted, spec::Array};
+use batch_api::{ANONYMOUS, Changed, JobDetail, JobId, JobSummary, Outcome, Spec, Submitted, spec::Array};
 use batch_core::{Answer, Command, Job, View};
 use framework_durable::now;
 use history::ArchiveFilter;
 use proffer_framework::Subject;
 use proffer_proto::v1::DemandExplanation;
 use serde::{Deserialize, de::DeserializeOwned};
-use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc};
 use utoipa::IntoParams;
 
@@ -34,7 +33,7 @@ const GUARANTEED: &str = "guaranteed";
 const EXPLAINED_MAX: usize = 8;
 
 pub(super) type LeaderTerm = Extension<Arc<Term>>;
-pub(super) type JsonResult = Result<Json<Value>, Failure>;
+pub(super) type ChangeResult = Result<Json<Changed>, Failure>;
 
 /// Which jobs are listed.
 #[derive(Debug, Default, Deserialize, IntoParams)]
@@ -305,10 +304,7 @@ pub(crate) async fn submit(
             };
             Ok((StatusCode::CREATED, Json(answer)))
         }
-        Answer::Done(_) => Err(Failure::new(
-            StatusCode::INTERNAL_SERVER_ERROR,
-            "internal error: the answer does not match the request",
-        )),
+        Answer::Done(_) => Err(mismatched_answer()),
     }
 }
 
@@ -317,7 +313,7 @@ pub(crate) async fn cancel(
     caller: Identified,
     Path(job): Path<JobId>,
     Query(part): Query<Part>,
-) -> JsonResult {
+) -> ChangeResult {
     change(&term, caller.command(Command::Cancel { job, elements: part.elements })).await
 }
 
@@ -326,7 +322,7 @@ pub(crate) async fn hold(
     caller: Identified,
     Path(job): Path<JobId>,
     Query(part): Query<Part>,
-) -> JsonResult {
+) -> ChangeResult {
     change(&term, caller.command(holding(job, part, true))).await
 }
 
@@ -335,7 +331,7 @@ pub(crate) async fn release(
     caller: Identified,
     Path(job): Path<JobId>,
     Query(part): Query<Part>,
-) -> JsonResult {
+) -> ChangeResult {
     change(&term, caller.command(holding(job, part, false))).await
 }
 
@@ -352,7 +348,7 @@ pub(crate) async fn requeue(
     caller: Identified,
     Path(job): Path<JobId>,
     Query(part): Query<Part>,
-) -> JsonResult {
+) -> ChangeResult {
     change(&term, caller.command(Command::Requeue { job, elements: part.elements })).await
 }
 
@@ -361,7 +357,7 @@ pub(crate) async fn prioritise(
     caller: Identified,
     Path(job): Path<JobId>,
     Query(Priority { value }): Query<Priority>,
-) -> JsonResult {
+) -> ChangeResult {
     change(&term, caller.command(Command::Prioritise { job, priority: value })).await
 }
 
@@ -370,7 +366,7 @@ pub(crate) async fn update(
     caller: Identified,
     Path(job): Path<JobId>,
     body: Body,
-) -> JsonResult {
+) -> ChangeResult {
     let body = body::allowed(caller.0.require_control(&term.view(), job), body)?;
     let update = body::json(body, body::USUAL, "update").await?;
     change(&term, caller.command(Command::Update { job, update })).await
@@ -381,13 +377,17 @@ pub(super) fn read<T: DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Fa
         .map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("the body is not a valid {what}: {error}")))
 }
 
-pub(super) async fn change(term: &Term, command: Command) -> JsonResult {
-    Ok(changed(term.ask(command).await?))
+pub(super) async fn change(term: &Term, command: Command) -> ChangeResult {
+    changed(term.ask(command).await?)
 }
 
-pub(super) fn changed(answer: Answer) -> Json<Value> {
+pub(super) fn changed(answer: Answer) -> ChangeResult {
     match answer {
-        Answer::Done(elements) => Json(json!({ "elements": elements })),
-        Answer::Submitted(id) => Json(json!({ "id": id })),
+        Answer::Done(elements) => Ok(Json(Changed { elements })),
+        Answer::Submitted(_) => Err(mismatched_answer()),
     }
+}
+
+fn mismatched_answer() -> Failure {
+    Failure::new(StatusCode::INTERNAL_SERVER_ERROR, "internal error: the answer does not match the request")
 }

@@ -3,7 +3,7 @@
 use super::{
     Failure, body,
     caller::Identified,
-    jobs::{JsonResult, LeaderTerm, changed},
+    jobs::{ChangeResult, LeaderTerm, changed},
 };
 use crate::{agents::Agent, term::Term};
 use axum::{Extension, Json, body::Body};
@@ -43,7 +43,7 @@ pub(super) async fn update(
     caller: Identified,
     Extension(audited): Extension<proffer_server::gate::Caller>,
     body: Body,
-) -> JsonResult {
+) -> ChangeResult {
     let mut wanted = NodeChange::default();
     // A caller who may not do it learns nothing else.
     let body = body::allowed(wanted.authorise(&caller.0), body)?;
@@ -51,7 +51,7 @@ pub(super) async fn update(
     audited.set_audit_object(format!("node {:.200}", wanted.update.nodes));
     let agents = agents(&term).await?;
     wanted.agents = agents.iter().map(|agent| (agent.info.hostname.clone(), agent.record.id.clone())).collect();
-    Ok(changed(term.ask_and_tell_master(caller.command(Command::UpdateNodes(Box::new(wanted)))).await?))
+    changed(term.ask_and_tell_master(caller.command(Command::UpdateNodes(Box::new(wanted)))).await?)
 }
 
 async fn agents(term: &Term) -> Result<Arc<[Agent]>, Failure> {

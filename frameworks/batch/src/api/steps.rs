@@ -2,7 +2,7 @@
 
 use super::{
     Failure, body,
-    jobs::{JsonResult, LeaderTerm, change},
+    jobs::{ChangeResult, LeaderTerm, change},
 };
 use axum::{Extension, body::Body, extract::Path, http::StatusCode};
 use batch_api::{CallerIdentity, JobId, slurm::StepReport};
@@ -17,7 +17,7 @@ pub(crate) async fn record(
     Extension(caller): Extension<proffer_server::gate::Caller>,
     Path(job): Path<JobId>,
     body: Body,
-) -> JsonResult {
+) -> ChangeResult {
     let report: Result<StepReport, Failure> = body::json(body, REPORT, "report of steps").await;
     let is_proved = |report: &StepReport| has_stored_key(&term.view(), job, &report.key);
     // Unauthenticated clients must neither learn which jobs exist nor keep the core busy.

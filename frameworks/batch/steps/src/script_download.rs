@@ -1,7 +1,10 @@
 //! Downloads a script that is too long for a variable from the batch framework.
 
 use crate::{Error, process::inherited};
-use batch_api::slurm::{SCRIPT_JOB, Variables};
+use batch_api::{
+    JobScript, RefusalBody,
+    slurm::{SCRIPT_JOB, Variables},
+};
 use proffer_client::{
     api_address::ApiAddress,
     discovery::{Discovery, Instances, Store, Wanted},
@@ -49,7 +52,10 @@ pub(crate) async fn script(own: &Variables) -> Result<String, Error> {
             _ => tokio::time::sleep(PAUSE).await,
         }
     };
-    let body = answer.json();
-    let why = body["message"].as_str().unwrap_or("the batch framework does not show it to this task");
-    body["spec"]["script"].as_str().map(str::to_owned).ok_or_else(|| failed(why.to_owned()))
+    if let Ok(refusal) = serde_json::from_slice::<RefusalBody>(&answer.body) {
+        return Err(failed(refusal.message));
+    }
+    let job = serde_json::from_slice::<JobScript>(&answer.body).ok();
+    let script = job.and_then(|job| job.spec.script);
+    script.ok_or_else(|| failed("the batch framework does not show it to this task".to_owned()))
 }

@@ -65,6 +65,19 @@ pub struct JobDetail {
     pub runs: Vec<RunDetail>,
 }
 
+/// The part of a [`JobDetail`] that has the script. Unlike [`Spec`], it accepts the fields of later releases, because a
+/// task must get its script during an upgrade too.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct JobScript {
+    pub spec: SpecScript,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct SpecScript {
+    /// Absent if the job has no script, or the caller may not see it.
+    pub script: Option<String>,
+}
+
 /// An element that has started.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct RunDetail {

@@ -11,12 +11,11 @@ use crate::{
     },
 };
 use batch_api::{
-    Update,
+    Changed, Update,
     listing::{Period, Selection, State},
 };
 use proffer_client::printable;
 use reqwest::Method;
-use serde_json::Value;
 
 /// Slurm's error for a requeue of a job that does not run.
 const PENDING: &str = "Job is pending execution";
@@ -158,7 +157,7 @@ async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: &Change) -
     }
     for (route, query) in requests {
         client
-            .ask::<Value>(Method::POST, &[&id.target.number.to_string(), route], query.as_slice(), body.as_ref())
+            .ask::<Changed>(Method::POST, &[&id.target.number.to_string(), route], query.as_slice(), body.as_ref())
             .await?;
     }
     Ok(())

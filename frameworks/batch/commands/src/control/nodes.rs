@@ -2,9 +2,8 @@
 
 use super::scontrol::keyword;
 use crate::{BatchClient, Failure, outage::Call, report::nodes};
-use batch_api::{NodeUpdate, WantedState, slurm::hostlist};
+use batch_api::{Changed, NodeUpdate, WantedState, slurm::hostlist};
 use reqwest::Method;
-use serde_json::Value;
 
 const SETTINGS: [&str; 3] = ["nodename", "state", "reason"];
 
@@ -47,7 +46,7 @@ pub(super) async fn update(client: &BatchClient, words: &[String]) -> Result<i32
     let update = read(words)?;
     proffer_client::purpose::state("update node");
     let body = serde_json::to_value(&update).map_err(|error| Failure::Other(error.to_string()))?;
-    let answer = client.ask_below::<Value>("nodes", Method::POST, &["update"], &[], Some(&body)).await;
+    let answer = client.ask_below::<Changed>("nodes", Method::POST, &["update"], &[], Some(&body)).await;
     answer.map_err(|refusal| Failure::from(refusal).during(Call::Update))?;
     if update.state == Some(WantedState::Resume) {
         warn_if_still_out(client, &update.nodes).await;

@@ -11,14 +11,13 @@ use crate::{
     },
 };
 use batch_api::{
-    JobId, Update,
+    Changed, JobId, Update,
     listing::{Part, Selection, State},
 };
 use batch_steps::protocol::messages::SignalScope;
 use clap::Parser;
 use nix::sys::signal::Signal;
 use reqwest::Method;
-use serde_json::Value;
 use std::collections::BTreeSet;
 use tokio::task::JoinSet;
 
@@ -188,7 +187,7 @@ async fn delete(client: BatchClient, job: JobId, elements: Option<String>, at_on
         eprintln!("scancel: warning: job {job} keeps its grace period; upgrade the batch framework");
     }
     let query = elements.map(|elements| ("elements", elements));
-    client.ask::<Value>(Method::DELETE, &[&job.to_string()], query.as_slice(), None).await.map(drop)
+    client.ask::<Changed>(Method::DELETE, &[&job.to_string()], query.as_slice(), None).await.map(drop)
 }
 
 /// Cancels or signals jobs, and returns the exit code.

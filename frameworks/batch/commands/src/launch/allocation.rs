@@ -1,10 +1,9 @@
 //! Jobs that last as long as the `srun` or `salloc` that has asked for them.
 
 use crate::{BatchClient, Failure, JobOptions, OptionName, Submission, options::Tool, with_reasons};
-use batch_api::{JobId, Progress, slurm::Variables};
+use batch_api::{Changed, JobId, Progress, slurm::Variables};
 use batch_steps::{Allocation, control::Hold, process::inherited};
 use reqwest::Method;
-use serde_json::Value;
 use std::{pin::pin, time::Duration};
 use tokio::{
     signal::unix::{SignalKind, signal},
@@ -72,7 +71,7 @@ pub(super) async fn allocate(tool: Tool, mut options: JobOptions, words: &[Strin
 
 /// If this fails, the job ends by itself because nobody holds it.
 async fn cancel(client: &BatchClient, id: JobId) {
-    let _ = timeout(CANCEL_TIMEOUT, client.ask::<Value>(Method::DELETE, &[&id.to_string()], &[], None)).await;
+    let _ = timeout(CANCEL_TIMEOUT, client.ask::<Changed>(Method::DELETE, &[&id.to_string()], &[], None)).await;
 }
 
 /// Says that a job has been ended, and why if the framework tells that soon.
