@@ -43,7 +43,7 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
         return Ok(if can_start { ExitCode::SUCCESS } else { ExitCode::FAILURE });
     }
     let id = match job.submit(&client, options.user.clone(), "proffer").await {
-        Err(refusal) if refusal.to_string().contains("unknown field `slurm`") => {
+        Err(refusal) if refusal.is_unknown_field("slurm") => {
             eprintln!(
                 "proffer: the batch framework is too old for Slurm's conventions, so the job runs with --sandbox"
             );

@@ -182,9 +182,10 @@ impl Outage {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proto_types::refusal_code::RefusalCode;
 
     fn refused(status: u16) -> Refusal {
-        Refusal::Refused { status, message: "the cause".to_owned() }
+        Refusal::new(RefusalCode::from_status(status, false), "the cause")
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Reads the bodies of requests: first the permission, then the limits, and only then the JSON.
 
-use super::{Failure, jobs};
+use super::Failure;
 use axum::{
     body::{Body, Bytes},
     http::StatusCode,
@@ -42,7 +42,7 @@ pub(super) async fn bytes(body: Body, limit: Limit) -> Result<Bytes, Failure> {
 
 /// `what` names the type in a refusal.
 pub(super) async fn json<T: DeserializeOwned>(body: Body, limit: Limit, what: &str) -> Result<T, Failure> {
-    jobs::read(&bytes(body, limit).await?, what)
+    parse(&bytes(body, limit).await?, what)
 }
 
 pub(super) async fn selection(body: Body) -> Result<Selection, Failure> {
@@ -56,7 +56,7 @@ pub(super) async fn selection(body: Body) -> Result<Selection, Failure> {
         elements: Option<String>,
     }
     let bytes = bytes(body, USUAL).await?;
-    let Targets { jobs: targets } = jobs::read(&bytes, "selection")?;
+    let Targets { jobs: targets } = parse(&bytes, "selection")?;
     let mut count = 0;
     for list in targets.into_iter().filter_map(|target| target.elements).filter(|list| list.contains(',')) {
         count += list.parse::<Array>().map_or(0, |array| array.count());
@@ -65,7 +65,11 @@ pub(super) async fn selection(body: Body) -> Result<Selection, Failure> {
             return Err(Failure::new(StatusCode::BAD_REQUEST, why));
         }
     }
-    jobs::read(&bytes, "selection")
+    parse(&bytes, "selection")
+}
+
+fn parse<T: DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Failure> {
+    serde_json::from_slice(body).map_err(|error| Failure::unreadable_body(what, &error))
 }
 
 #[cfg(test)]

@@ -9,11 +9,15 @@ use axum::{
 use batch_api::{RefusalBody, Service};
 use batch_core::Refused;
 use framework_durable::proxy::RequestError;
+use proffer_server::refusal::with_code;
+use proto_types::refusal_code::RefusalCode;
 
 /// A status and `{"message": ...}`, with the field that is wrong.
 #[derive(Debug)]
 pub(crate) struct Failure {
     status: StatusCode,
+    /// Only set if the code says more than the status.
+    code: Option<RefusalCode>,
     message: String,
     field: Option<String>,
     /// Whether the request has not reached a leader, so that the client may send it again.
@@ -24,14 +28,33 @@ pub(crate) struct Failure {
 
 impl Failure {
     pub(crate) fn new(status: StatusCode, message: impl Into<String>) -> Self {
-        Self { status, message: message.into(), field: None, is_unsent: false, unavailable: None }
+        Self { status, code: None, message: message.into(), field: None, is_unsent: false, unavailable: None }
+    }
+
+    pub(crate) fn unknown_route() -> Self {
+        let failure = Self::new(StatusCode::NOT_FOUND, "there is nothing at this address; see /v1/jobs");
+        Self { code: Some(RefusalCode::UnknownRoute), ..failure }
+    }
+
+    /// A body that does not have the expected type, which `what` names.
+    pub(crate) fn unreadable_body(what: &str, error: &serde_json::Error) -> Self {
+        let cause = error.to_string();
+        let mut failure = Self::new(StatusCode::BAD_REQUEST, format!("the body is not a valid {what}: {cause}"));
+        // Serde has no types for these errors, so their text is the only source. Clients get the code instead.
+        if let Some(rest) = cause.strip_prefix("unknown field `") {
+            failure.code = Some(RefusalCode::UnknownField);
+            failure.field = rest.split_once('`').map(|(name, _)| name.to_owned());
+        } else if cause.starts_with("unknown variant `") {
+            failure.code = Some(RefusalCode::UnknownField);
+        }
+        failure
     }
 
     pub(crate) fn message(&self) -> &str {
         &self.message
     }
 
-    /// It may be otherwise in a moment.
+    /// The same request may succeed in a moment.
     pub(crate) fn unavailable(message: impl Into<String>) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, message)
     }
@@ -41,7 +64,7 @@ impl Failure {
         Self { unavailable: Some(Service::Database), ..Self::new(StatusCode::INTERNAL_SERVER_ERROR, message) }
     }
 
-    /// It may be otherwise in a moment, and the request has changed nothing, so clients send it again.
+    /// The request has changed nothing and may succeed in a moment, so clients send it again.
     pub(crate) fn not_ready(message: impl Into<String>) -> Self {
         Self { is_unsent: true, ..Self::unavailable(message) }
     }
@@ -56,7 +79,7 @@ impl From<Refused> for Failure {
             }
             Refused::NotFound(_) => Self::new(StatusCode::NOT_FOUND, message),
             Refused::Forbidden(_) => Self::new(StatusCode::FORBIDDEN, message),
-            Refused::Busy(_) => Self::not_ready(message),
+            Refused::Busy(_) => Self { code: Some(RefusalCode::Busy), ..Self::not_ready(message) },
             Refused::Conflict(_) => Self::new(StatusCode::CONFLICT, message),
         }
     }
@@ -79,6 +102,44 @@ impl IntoResponse for Failure {
         let body = RefusalBody { field: self.field, message: self.message.clone(), unavailable: self.unavailable };
         let refusal = (self.status == StatusCode::FORBIDDEN).then_some(Extension(Forbidden(self.message)));
         let retry = self.is_unsent.then_some([(header::RETRY_AFTER, "1")]);
-        (self.status, refusal, retry, Json(body)).into_response()
+        let response = (self.status, refusal, retry, Json(body));
+        match self.code {
+            Some(code) => with_code(code, response),
+            None => response.into_response(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use batch_api::{Spec, listing::Selection};
+    use proto_types::refusal_code::CODE_HEADER;
+    use serde::de::DeserializeOwned;
+
+    fn unreadable<T: DeserializeOwned + std::fmt::Debug>(body: &str) -> Failure {
+        Failure::unreadable_body("request", &serde_json::from_str::<T>(body).unwrap_err())
+    }
+
+    #[test]
+    fn unknown_fields_and_values_have_their_own_code() {
+        let field = unreadable::<Spec>(r#"{"colour": "red"}"#);
+        assert_eq!(field.code, Some(RefusalCode::UnknownField));
+        assert_eq!(field.field.as_deref(), Some("colour"));
+
+        let value = unreadable::<Selection>(r#"{"states": ["asleep"]}"#);
+        assert_eq!(value.code, Some(RefusalCode::UnknownField));
+        assert_eq!(value.field, None);
+
+        let quoted = unreadable::<Spec>(r#"{"cpus": "unknown field `login`"}"#);
+        assert_eq!(quoted.code, None);
+    }
+
+    #[test]
+    fn a_busy_framework_still_asks_earlier_clients_to_retry() {
+        let response = Failure::from(Refused::Busy("the store is full".to_owned())).into_response();
+        assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
+        assert_eq!(response.headers()[CODE_HEADER], "busy");
+        assert_eq!(response.headers()[header::RETRY_AFTER], "1");
     }
 }

@@ -19,7 +19,7 @@ use framework_durable::now;
 use history::ArchiveFilter;
 use proffer_framework::Subject;
 use proffer_proto::v1::DemandExplanation;
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::Deserialize;
 use std::{collections::BTreeMap, sync::Arc};
 use utoipa::IntoParams;
 
@@ -370,11 +370,6 @@ pub(crate) async fn update(
     let body = body::allowed(caller.0.require_control(&term.view(), job), body)?;
     let update = body::json(body, body::USUAL, "update").await?;
     change(&term, caller.command(Command::Update { job, update })).await
-}
-
-pub(super) fn read<T: DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Failure> {
-    serde_json::from_slice(body)
-        .map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("the body is not a valid {what}: {error}")))
 }
 
 pub(super) async fn change(term: &Term, command: Command) -> ChangeResult {

@@ -33,7 +33,7 @@ use crate::term::Term;
 use axum::{
     Router,
     extract::{Request, State},
-    http::{HeaderMap, StatusCode},
+    http::HeaderMap,
     middleware::{self, Next},
     response::{IntoResponse, Response},
     routing::{get, post},
@@ -90,7 +90,7 @@ pub(crate) fn router(api: Api) -> Router {
         .route("/v1/caller", get(caller::whoami))
         .route("/health", get(async || "ok\n"))
         .route("/metrics", get(metrics))
-        .fallback(async || Failure::new(StatusCode::NOT_FOUND, "there is nothing at this address; see /v1/jobs"))
+        .fallback(async || Failure::unknown_route())
         .with_state(api)
 }
 

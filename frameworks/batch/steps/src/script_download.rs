@@ -10,6 +10,7 @@ use proffer_client::{
     discovery::{Discovery, Instances, Store, Wanted},
     framework_api::Servers,
 };
+use proto_types::refusal_code::RefusalCode;
 use reqwest::Method;
 use std::{
     io::{self, Write},
@@ -47,7 +48,7 @@ pub(crate) async fn script(own: &Variables) -> Result<String, Error> {
     let started = Instant::now();
     let answer = loop {
         match servers.ask(&Method::GET, url, None).await {
-            Ok(answer) if !matches!(answer.status.as_u16(), 429 | 502..=504) => break answer,
+            Ok(answer) if !answer.refusal_code().is_some_and(RefusalCode::is_retryable) => break answer,
             last if started.elapsed() >= TIMEOUT => break last.map_err(|why| failed(why.to_string()))?,
             _ => tokio::time::sleep(PAUSE).await,
         }

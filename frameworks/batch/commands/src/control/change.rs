@@ -2,8 +2,8 @@
 
 use super::scontrol::keyword;
 use crate::{
-    BatchClient, Failure,
-    outage::Call,
+    BatchClient, Failure, Refusal,
+    outage::{Call, Outage},
     report::{
         arguments::{self, Id},
         entry::{self, Entry, INVALID_JOB},
@@ -15,6 +15,7 @@ use batch_api::{
     listing::{Period, Selection, State},
 };
 use proffer_client::printable;
+use proto_types::refusal_code::RefusalCode;
 use reqwest::Method;
 
 /// Slurm's error for a requeue of a job that does not run.
@@ -37,7 +38,37 @@ pub(super) enum Change {
     Suspend(bool),
 }
 
+/// Why a job was not changed. The variants are printed differently.
+enum Rejection {
+    /// One of Slurm's short phrases, which it ends with the job.
+    Phrase(String),
+    /// A sentence of Proffer's own. It may end with a remedy, so the job comes first.
+    Sentence(String),
+    Outage(Outage),
+}
+
+impl From<Failure> for Rejection {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Outage(outage) => Self::Outage(outage),
+            other => Self::Phrase(other.to_string()),
+        }
+    }
+}
+
 impl Change {
+    /// The framework uses Slurm's phrases for a circular dependency, and if a job's state forbids an update.
+    fn rejection(&self, refusal: Refusal) -> Rejection {
+        let is_update = matches!(self, Self::Settings(_) | Self::Suspend(_));
+        let is_sentence = match &refusal {
+            Refusal::Refused { code: RefusalCode::Conflict, .. } => !is_update,
+            Refusal::Refused { code: RefusalCode::Invalid, field, .. } => field.as_deref() != Some("dependency"),
+            Refusal::Refused { code: RefusalCode::Forbidden, .. } => true,
+            _ => false,
+        };
+        if is_sentence { Rejection::Sentence(refusal.to_string()) } else { Failure::from(refusal).into() }
+    }
+
     fn call(&self, id: &Id) -> Call {
         match self {
             Self::Hold | Self::UserHold | Self::Release => Call::Hold(id.text.clone()),
@@ -52,21 +83,17 @@ pub(super) async fn apply(client: &BatchClient, words: &[String], change: &Chang
     for id in listed(client, words).await? {
         let call = change.call(&id);
         let parts = entry::find(client, &id.target).await.map_err(|failure| failure.during(call.clone()))?;
-        let done = match refusal_reason(&id, &parts, change) {
-            Some(why) => Err(Failure::Other(why.to_owned())),
-            None => send(client, &id, &parts, change).await,
+        let done = match check(&id, &parts, change) {
+            Ok(()) => send(client, &id, &parts, change).await,
+            Err(rejection) => Err(rejection),
         };
-        if let Err(why) = done {
-            if matches!(why, Failure::Outage(_)) {
-                return Err(why.during(call));
-            }
-            // Slurm ends its short phrases with the job. A sentence with a remedy cannot end that way.
-            match printable::lines(&why.to_string()) {
-                why if why.contains("; ") => eprintln!("Job {}: {why}", id.text),
-                why => eprintln!("{why} for job {}", id.text),
-            }
-            code = 1;
+        match done {
+            Ok(()) => continue,
+            Err(Rejection::Outage(outage)) => return Err(Failure::Outage(outage.during(call))),
+            Err(Rejection::Phrase(why)) => eprintln!("{} for job {}", printable::lines(&why), id.text),
+            Err(Rejection::Sentence(why)) => eprintln!("Job {}: {}", id.text, printable::lines(&why)),
         }
+        code = 1;
     }
     Ok(code)
 }
@@ -96,20 +123,28 @@ async fn listed(client: &BatchClient, words: &[String]) -> Result<Vec<Id>, Failu
     if ids.is_empty() { Err(Failure::Other(INVALID_JOB.to_owned())) } else { Ok(ids) }
 }
 
-/// Why the change is not possible.
-fn refusal_reason(id: &Id, parts: &[Entry], change: &Change) -> Option<&'static str> {
-    let Some(first) = parts.first().filter(|_| id.step.is_none()) else { return Some(INVALID_JOB) };
+/// Refuses a change that the job's state does not allow.
+fn check(id: &Id, parts: &[Entry], change: &Change) -> Result<(), Rejection> {
+    let phrase = |why: &str| Err(Rejection::Phrase(why.to_owned()));
+    let Some(first) = parts.first().filter(|_| id.step.is_none()) else { return phrase(INVALID_JOB) };
     let requeues = matches!(change, Change::Requeue | Change::RequeueHold);
     let changes_job = *change != Change::Requeue;
     let is_part = id.target.elements.is_some() || id.target.number != first.row.job;
     let is_setting = matches!(change, Change::Priority(_) | Change::Nice(_) | Change::Settings(_));
-    let obstacles = [
-        (changes_job && parts.iter().all(|part| part.row.end_ms.is_some()), "Job has already finished"),
-        (is_setting && is_part, "Priorities and settings apply to whole arrays; give the array's id"),
-        (requeues && !first.request.requeue, "Requested operation is presently disabled"),
-        (requeues && parts.iter().all(|part| part.row.state == State::Pending), PENDING),
-    ];
-    obstacles.into_iter().find_map(|(applies, why)| applies.then_some(why))
+    if changes_job && parts.iter().all(|part| part.row.end_ms.is_some()) {
+        return phrase("Job has already finished");
+    }
+    if is_setting && is_part {
+        let why = "Priorities and settings apply to whole arrays; give the array's id";
+        return Err(Rejection::Sentence(why.to_owned()));
+    }
+    if requeues && !first.request.requeue {
+        return phrase("Requested operation is presently disabled");
+    }
+    if requeues && parts.iter().all(|part| part.row.state == State::Pending) {
+        return phrase(PENDING);
+    }
+    Ok(())
 }
 
 /// The lists of elements that a requeue means. None stands for the whole job.
@@ -128,7 +163,8 @@ async fn requeued(client: &BatchClient, id: &Id, parts: &[Entry]) -> Result<Vec<
     Ok(entry::index_lists(&recent).into_iter().map(Some).collect())
 }
 
-async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: &Change) -> Result<(), Failure> {
+async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: &Change) -> Result<(), Rejection> {
+    let rejected = |refusal| change.rejection(refusal);
     let priority = |value: i32| ("priority", Some(("value", value.to_string())));
     let is_held = parts.iter().any(|part| part.row.reason.is_hold());
     let body = match change {
@@ -142,7 +178,9 @@ async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: &Change) -
     };
     let requests = match *change {
         Change::Settings(_) | Change::Suspend(_) => vec![("update", None)],
-        Change::UserHold => return Ok(client.hold_for_owner(id.target.number, id.target.elements.as_ref()).await?),
+        Change::UserHold => {
+            return client.hold_for_owner(id.target.number, id.target.elements.as_ref()).await.map_err(rejected);
+        }
         Change::Hold | Change::Release => Vec::new(),
         Change::Requeue | Change::RequeueHold => {
             let lists = requeued(client, id, parts).await?;
@@ -153,12 +191,32 @@ async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: &Change) -
         Change::Nice(value) => vec![priority(value.saturating_neg())],
     };
     if matches!(change, Change::Hold | Change::Release | Change::RequeueHold) {
-        client.hold(id.target.number, id.target.elements.as_ref(), *change != Change::Release).await?;
+        client
+            .hold(id.target.number, id.target.elements.as_ref(), *change != Change::Release)
+            .await
+            .map_err(rejected)?;
     }
     for (route, query) in requests {
         client
             .ask::<Changed>(Method::POST, &[&id.target.number.to_string(), route], query.as_slice(), body.as_ref())
-            .await?;
+            .await
+            .map_err(rejected)?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_phrases_of_slurm_end_with_the_job() {
+        let is_phrase =
+            |change: Change, code| matches!(change.rejection(Refusal::new(code, "why")), Rejection::Phrase(_));
+        assert!(is_phrase(Change::Suspend(true), RefusalCode::Conflict));
+        assert!(!is_phrase(Change::Requeue, RefusalCode::Conflict));
+        // These may end with a command to paste.
+        assert!(!is_phrase(Change::Hold, RefusalCode::Forbidden));
+        assert!(!is_phrase(Change::Release, RefusalCode::Invalid));
+    }
 }

@@ -22,6 +22,7 @@ use batch_steps::{
     protocol::messages::Mpi,
     step::{Distribution, GpuBinding, Step},
 };
+use proto_types::refusal_code::RefusalCode;
 use std::{collections::BTreeMap, time::Duration};
 
 /// Runs a step, in a new job if there is none, and returns its exit code.
@@ -79,7 +80,7 @@ pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
 
 async fn confirm_allocation(id: JobId) -> Result<Progress, Failure> {
     BatchClient::from_environment()?.progress(id, "now").await.map_err(|refusal| match refusal {
-        Refusal::Refused { status: 404, .. } => {
+        Refusal::Refused { code: RefusalCode::NotFound, .. } => {
             Failure::Other(format!("Unable to confirm allocation for job {id}: {INVALID_JOB}"))
         }
         refusal => Failure::from(refusal).during(Call::ConfirmAllocation(id.to_string())),

@@ -7,6 +7,7 @@ pub(crate) mod setting;
 
 use crate::{BatchClient, Failure, Refusal};
 use batch_api::policy::{Policy, PolicyChange, PolicyEffect, PolicyState};
+use proto_types::refusal_code::RefusalCode;
 use reqwest::Method;
 
 /// How often a change is tried while others change the policy too. In each round, one of them succeeds.
@@ -16,7 +17,7 @@ impl BatchClient {
     /// The current policy. That of an earlier release is empty.
     pub async fn policy(&self) -> Result<PolicyState, Refusal> {
         match self.ask_below("policy", Method::GET, &[], &[], None).await {
-            Err(Refusal::Refused { status: 404, .. }) => Ok(PolicyState { version: 0, policy: Policy::default() }),
+            Err(refusal) if refusal.lacks_route() => Ok(PolicyState { version: 0, policy: Policy::default() }),
             answer => answer,
         }
     }
@@ -25,8 +26,8 @@ impl BatchClient {
     pub async fn put_policy(&self, change: &PolicyChange) -> Result<PolicyEffect, Refusal> {
         let body = serde_json::to_value(change).unwrap_or_default();
         match self.ask_below("policy", Method::PUT, &[], &[], Some(&body)).await {
-            Err(Refusal::Refused { status: status @ (404 | 405), .. }) => {
-                Err(Refusal::Refused { status, message: "the batch framework has no policy; upgrade it".to_owned() })
+            Err(refusal) if refusal.lacks_route() => {
+                Err(Refusal::new(RefusalCode::UnknownRoute, "the batch framework has no policy; upgrade it"))
             }
             answer => answer,
         }
@@ -41,7 +42,7 @@ impl BatchClient {
             let result = edit(&mut change.policy)?;
             match self.put_policy(&change).await {
                 Ok(_) => return Ok(result),
-                Err(refusal @ Refusal::Refused { status: 409, .. }) => {
+                Err(refusal @ Refusal::Refused { code: RefusalCode::Conflict, .. }) => {
                     current = self.policy().await?;
                     // A request that had to be repeated conflicts with its own first copy.
                     if current.policy == change.policy {

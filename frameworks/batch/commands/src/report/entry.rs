@@ -12,6 +12,7 @@ use batch_api::{
     spec::Array,
 };
 use batch_steps::Allocation;
+use proto_types::refusal_code::RefusalCode;
 use reqwest::Method;
 use std::{rc::Rc, sync::LazyLock};
 
@@ -42,7 +43,7 @@ pub(super) async fn listing(client: &BatchClient, selection: &Selection) -> Resu
     };
     match ask(&selection).await {
         // Version 0.2 refuses the names of states that it lacks.
-        Err(Refusal::Refused { message, .. }) if message.contains("unknown variant") => {
+        Err(Refusal::Refused { code: RefusalCode::UnknownField, .. }) => {
             let is_known = |state: &State| !matches!(state, State::Suspended | State::Ended(Outcome::Preempted));
             selection.states.iter_mut().for_each(|states| states.retain(is_known));
             ask(&selection).await.map_err(outdated)
@@ -53,13 +54,11 @@ pub(super) async fn listing(client: &BatchClient, selection: &Selection) -> Resu
 
 /// Explains a missing route.
 pub(super) fn outdated(refusal: Refusal) -> Failure {
-    match refusal {
-        Refusal::Refused { status: 404 | 405, .. } => Failure::Other(
-            "the server does not support Slurm's commands; upgrade the batch framework, or check PROFFER_BATCH"
-                .to_owned(),
-        ),
-        refusal => refusal.into(),
+    if !refusal.lacks_route() {
+        return refusal.into();
     }
+    let message = "the server does not support Slurm's commands; upgrade the batch framework, or check PROFFER_BATCH";
+    Failure::Other(message.to_owned())
 }
 
 /// The entries of a listing.

@@ -29,6 +29,7 @@ use batch_api::{
 };
 use batch_steps::process::inherited;
 use nix::unistd::{Uid, User};
+use proto_types::refusal_code::RefusalCode;
 use reqwest::Method;
 use serde_json::Value;
 use std::{collections::BTreeSet, path::Path};
@@ -115,7 +116,7 @@ impl Submission {
 
     /// Prints when and where the job would start, and the notes, as `command`. Returns false if it can never start.
     pub async fn test(&self, client: &BatchClient, user: Option<String>, command: &str) -> Result<bool, Refusal> {
-        self.spec.check().map_err(|invalid| Refusal::Refused { status: 400, message: invalid.to_string() })?;
+        self.spec.check().map_err(|invalid| Refusal::new(RefusalCode::Invalid, invalid.to_string()))?;
         let unchecked = names::check(client, &self.hosts, &self.spec).await?;
         let (user, mut body) = self.request(client, user).await?;
         let query = [("user", user)];
@@ -142,7 +143,7 @@ impl Submission {
                 eprintln!("allocation failure: Requested node configuration is not available. {why}");
                 return Ok(false);
             }
-            Err(Refusal::Refused { status: 405, .. }) => {
+            Err(Refusal::Refused { code: RefusalCode::UnknownRoute, .. }) => {
                 "the options are valid, but the batch framework is too old to say whether the job can start".to_owned()
             }
             Err(refusal) => return Err(refusal),
@@ -236,10 +237,10 @@ impl Submission {
 /// Removes the fields for which a framework of an earlier release has refused a job, and adds those to `removed` that
 /// the user has chosen. Returns whether the job is worth another try.
 fn remove_new_fields<T>(answer: &Result<T, Refusal>, body: &mut Value, removed: &mut Vec<&str>) -> bool {
-    let (Err(Refusal::Refused { status: 400, message }), Some(fields)) = (answer, body.as_object_mut()) else {
+    let (Err(refusal), Some(fields)) = (answer, body.as_object_mut()) else {
         return false;
     };
-    let is_unknown = |name: &str| message.contains(&format!("unknown field `{name}`"));
+    let is_unknown = |name: &str| refusal.is_unknown_field(name);
     let before = fields.len();
     if is_unknown("login") {
         removed.extend(fields.remove("login").filter(|login| login.get("gid").is_some()).map(|_| "your group"));

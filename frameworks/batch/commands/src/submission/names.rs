@@ -2,6 +2,7 @@
 
 use crate::{BatchClient, Refusal};
 use batch_api::{Spec, listing::Node, slurm::hostlist};
+use proto_types::refusal_code::RefusalCode;
 use std::collections::BTreeSet;
 
 /// Refuses a job that names something unknown. Returns a note if the agents cannot be listed.
@@ -15,14 +16,18 @@ pub(super) async fn check(
     }
     let nodes = match client.nodes().await {
         // Jobs are accepted while no master answers, and by frameworks that list no agents.
-        Err(Refusal::Refused { status: 404 | 502..=504, message }) => {
-            return Ok(Some(format!("the names of agents and resources were not checked: {message}")));
+        Err(refusal) if refusal.lacks_route() || is_unavailable(&refusal) => {
+            return Ok(Some(format!("the names of agents and resources were not checked: {refusal}")));
         }
         nodes => nodes?,
     };
     let mut mistakes = hosts.iter().filter_map(|name| wrong_host(name, &nodes));
     let mistake = mistakes.next().or_else(|| spec.gres.keys().find_map(|name| wrong_resource(name, &nodes)));
-    mistake.map_or(Ok(None), |message| Err(Refusal::Refused { status: 400, message }))
+    mistake.map_or(Ok(None), |message| Err(Refusal::new(RefusalCode::Invalid, message)))
+}
+
+const fn is_unavailable(refusal: &Refusal) -> bool {
+    matches!(refusal.code(), Some(RefusalCode::Unavailable | RefusalCode::OutcomeUnknown))
 }
 
 fn wrong_host(name: &str, nodes: &[Node]) -> Option<String> {

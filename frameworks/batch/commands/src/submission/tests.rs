@@ -174,12 +174,18 @@ fn a_placeholder_for_the_mail_address_does_not_stop_a_job() {
 #[test]
 fn a_job_is_sent_again_without_the_fields_that_an_old_framework_lacks() {
     let mut body = serde_json::to_value(spec("-p a -L x --mail-type=END")).unwrap();
-    let refused = |message: &str| Err::<(), _>(Refusal::Refused { status: 400, message: message.to_owned() });
+    let refused = |code, field: &str| {
+        Err::<(), _>(Refusal::Refused { code, field: Some(field.to_owned()), message: String::new() })
+    };
     let mut removed = Vec::new();
     body["login"] = serde_json::json!({"uid": 1000, "gid": 200, "umask": 0});
-    let messages =
-        ["licenses: Invalid license", "unknown field `login`", "unknown field `mail`", "unknown field `mail`"];
-    let tries_again = messages.map(|message| remove_new_fields(&refused(message), &mut body, &mut removed));
+    let answers = [
+        refused(RefusalCode::Invalid, "licenses"),
+        refused(RefusalCode::UnknownField, "login"),
+        refused(RefusalCode::UnknownField, "mail"),
+        refused(RefusalCode::UnknownField, "mail"),
+    ];
+    let tries_again = answers.map(|answer| remove_new_fields(&answer, &mut body, &mut removed));
     assert_eq!((tries_again, removed), ([false, true, true, false], vec!["your group", "licenses", "mail"]));
     assert_eq!(body, serde_json::to_value(spec("-p a")).unwrap());
 }

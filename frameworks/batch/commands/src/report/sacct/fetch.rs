@@ -32,7 +32,7 @@ pub(in crate::report) async fn listing(
             Ok(listing)
         }
         // An earlier release has no accounting.
-        Err(Refusal::Refused { status: 404 | 405, .. }) => entry::listing(client, selection).await,
+        Err(refusal) if refusal.lacks_route() => entry::listing(client, selection).await,
         Err(refusal) => Err(refusal.into()),
     }
 }

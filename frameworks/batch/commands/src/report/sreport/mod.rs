@@ -10,7 +10,7 @@ use super::{
         table::{Field, Style},
     },
 };
-use crate::{BatchClient, Failure, Refusal, failure::print};
+use crate::{BatchClient, Failure, failure::print};
 use batch_api::{accounting::UsageSum, listing::Amounts, slurm::CLUSTER};
 use clap::Parser;
 use nix::unistd::User;
@@ -180,8 +180,10 @@ pub(crate) async fn sreport(arguments: &[String]) -> Result<i32, Failure> {
 
 async fn usage(client: &BatchClient, request: &Request) -> Result<Vec<UsageSum>, Failure> {
     let query = [("from_ms", request.period.start.to_string()), ("to_ms", request.period.end.to_string())];
-    client.ask_below("accounting", Method::GET, &["usage"], &query, None).await.map_err(|refusal| match refusal {
-        Refusal::Refused { status: 404, .. } => Failure::Other("the server has no accounting; upgrade it".to_owned()),
-        refusal => refusal.into(),
-    })
+    match client.ask_below("accounting", Method::GET, &["usage"], &query, None).await {
+        Err(refusal) if refusal.lacks_route() => {
+            Err(Failure::Other("the server has no accounting; upgrade it".to_owned()))
+        }
+        answer => Ok(answer?),
+    }
 }

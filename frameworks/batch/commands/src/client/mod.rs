@@ -1,16 +1,21 @@
 //! Speaks HTTP to the batch framework.
 
-use batch_api::{
-    CallerIdentity, Changed, JobId, Progress, RefusalBody, Service, Submitted, Update, listing::Node, spec::Array,
-};
+mod earlier_releases;
+mod refusal;
+
+pub use refusal::Refusal;
+
+use batch_api::{CallerIdentity, Changed, JobId, Progress, RefusalBody, Submitted, Update, listing::Node, spec::Array};
 use clap::Args;
 use proffer_client::{
     api_address::ApiAddress,
-    credentials::{AuthMethods, login_node},
-    discovery::{Instances, Wanted},
+    credentials::AuthMethods,
+    discovery::{FAILOVER_TIME, Instances, Retry, Wanted},
     framework_api::{Answer, Servers, Unanswered},
 };
 use proffer_framework::{MasterAddress, operator::Operator};
+use proto_types::refusal_code::RefusalCode;
+use refusal::read;
 use reqwest::Method;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -51,73 +56,23 @@ pub struct BatchClient {
     /// Only uses TCP.
     remote: Servers,
     has_credential: bool,
+    /// Tells the user why a request waits for a busy framework.
+    on_wait: Option<fn(&str)>,
     /// The answer of `local`, which shows no login through a socket.
     caller_identity: Arc<OnceCell<CallerIdentity>>,
-}
-
-/// Why something was not done.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
-    /// Nobody accepts a connection.
-    #[error(
-        "no batch framework answers at {addresses} ({why}). Check the network and `proffer status`. For another \
-         cluster, set --master or PROFFER_MASTER, or --batch or PROFFER_BATCH"
-    )]
-    Unreachable {
-        /// Where it was looked for.
-        addresses: String,
-        why: String,
-    },
-    /// The connection broke in the middle.
-    #[error("the connection to the batch framework broke ({0}); check whether the request took effect")]
-    Broken(String),
-    /// The framework cannot use the database of its accounting.
-    #[error("{0}")]
-    NoDatabase(String),
-    /// The request had no valid credential while this login node could not issue one.
-    #[error("the service `proffer login-node` of this machine does not answer, so the cluster cannot identify you")]
-    NoLoginService,
-    #[error("{message}")]
-    Refused {
-        /// The status of the answer.
-        status: u16,
-        message: String,
-    },
-}
-
-impl From<Unanswered> for Refusal {
-    fn from(unanswered: Unanswered) -> Self {
-        match unanswered {
-            Unanswered::Unreachable { addresses, why } => Self::Unreachable { addresses, why },
-            Unanswered::Broken(why) => Self::Broken(why),
-        }
-    }
-}
-
-impl Refusal {
-    pub const fn is_misuse(&self) -> bool {
-        matches!(self, Self::Unreachable { .. } | Self::Refused { status: 400, .. })
-    }
-
-    /// Whether it may be otherwise in a moment.
-    pub const fn is_passing(&self) -> bool {
-        match self {
-            Self::Unreachable { .. } | Self::Broken(_) | Self::NoDatabase(_) | Self::NoLoginService => true,
-            Self::Refused { status, .. } => matches!(status, 429 | 502..=504),
-        }
-    }
 }
 
 impl BatchOption {
     /// A client of whichever instance answers. It says why it waits.
     pub fn client(&self) -> Result<BatchClient, Refusal> {
-        let servers = self.servers()?.on_wait(|why| eprintln!("proffer: waiting for the batch framework: {why}"));
-        Ok(BatchClient::of(servers, &self.addresses))
+        let on_wait: fn(&str) = |why| eprintln!("proffer: waiting for the batch framework: {why}");
+        let client = BatchClient::of(self.servers()?.on_wait(on_wait), &self.addresses);
+        Ok(BatchClient { on_wait: Some(on_wait), ..client })
     }
 
     /// The masters of the framework's cluster.
     pub fn masters(&self) -> Result<Vec<MasterAddress>, Refusal> {
-        let wrong = |error| Refusal::Refused { status: 400, message: format!("--master or PROFFER_MASTER: {error}") };
+        let wrong = |error| Refusal::new(RefusalCode::Invalid, format!("--master or PROFFER_MASTER: {error}"));
         MasterAddress::configured(self.master.as_deref()).map_err(wrong)
     }
 
@@ -161,33 +116,9 @@ async fn caller_identity(servers: &Servers) -> Result<CallerIdentity, Refusal> {
     let answer = send(servers, &Method::GET, &["caller"], &[], None).await?;
     match read(&answer) {
         // Earlier releases have neither this route nor credentials.
-        Err(Refusal::Refused { status: 404, .. }) => Ok(CallerIdentity::Unchecked),
+        Err(refusal) if refusal.lacks_route() => Ok(CallerIdentity::Unchecked),
         read => read,
     }
-}
-
-fn read<T: DeserializeOwned>(answer: &Answer) -> Result<T, Refusal> {
-    let status = answer.status.as_u16();
-    if status == 401 && login_node::is_needed_and_down() {
-        return Err(Refusal::NoLoginService);
-    }
-    if !answer.status.is_success() {
-        // A missing job is named; marathon-lite and other servers only say that they know no such address.
-        let body = serde_json::from_slice::<RefusalBody>(&answer.body).ok();
-        let said = body.as_ref().map(|body| body.message.clone()).filter(|said| said != "URI not found");
-        let message = said.unwrap_or_else(|| {
-            format!("the server at this address is not a batch framework (status {status}); name another with --batch")
-        });
-        if body.is_some_and(|body| body.unavailable == Some(Service::Database)) {
-            return Err(Refusal::NoDatabase(message));
-        }
-        return Err(Refusal::Refused { status, message });
-    }
-    let unknown = |error| Refusal::Refused {
-        status: 500,
-        message: format!("unexpected answer from the batch framework: {error}"),
-    };
-    serde_json::from_slice(&answer.body).map_err(unknown)
 }
 
 /// After an attempt without an answer, an outage leaves it unknown whether the job exists.
@@ -223,7 +154,13 @@ impl BatchClient {
         // Every login may be shown to this machine.
         let has_credential = given.iter().any(|address| address.url().password().is_some())
             || AuthMethods::for_host("localhost").is_ok_and(|ways| !ways.credentials.is_empty());
-        Self { local: remote.clone().with_local_sockets(), remote, has_credential, caller_identity: Arc::default() }
+        Self {
+            local: remote.clone().with_local_sockets(),
+            remote,
+            has_credential,
+            on_wait: None,
+            caller_identity: Arc::default(),
+        }
     }
 
     /// Waits as long for a cluster that does not answer at all as for a failover.
@@ -270,7 +207,31 @@ impl BatchClient {
         query: &[(&str, String)],
         body: Option<&Value>,
     ) -> Result<T, Refusal> {
-        read(&send(self.servers().await?, &method, &[&[collection], path].concat(), query, body).await?)
+        read(&self.send(&method, &[&[collection], path].concat(), query, body).await?)
+    }
+
+    /// Sends a request, and repeats it while the framework is busy. A busy framework has changed nothing.
+    async fn send(
+        &self,
+        method: &Method,
+        path: &[&str],
+        query: &[(&str, String)],
+        body: Option<&Value>,
+    ) -> Result<Answer, Refusal> {
+        let servers = self.servers().await?;
+        let mut retry = Retry::new(self.on_wait);
+        let mut is_repeated = false;
+        loop {
+            let answer = send(servers, method, path, query, body).await?;
+            is_repeated |= answer.is_repeated;
+            if answer.refusal_code() == Some(RefusalCode::Busy)
+                && let Ok(busy) = serde_json::from_slice::<RefusalBody>(&answer.body)
+                && retry.pause(FAILOVER_TIME, &busy.message).await
+            {
+                continue;
+            }
+            return Ok(Answer { is_repeated, ..answer });
+        }
     }
 
     async fn servers(&self) -> Result<&Servers, Refusal> {
@@ -282,13 +243,11 @@ impl BatchClient {
     pub(crate) async fn submit(&self, user: String, spec: &Value) -> Result<Submitted, Refusal> {
         let query =
             [("user", user), (REQUEST_ID, proffer_client::secrets::hash(proffer_client::secrets::random::<16>()))];
-        let servers = self.servers().await?;
-        let answer = send(servers, &Method::POST, &["jobs"], &query, Some(spec)).await?;
-        let is_earlier_release =
-            answer.status == 400 && String::from_utf8_lossy(&answer.body).contains("field `request_id`");
+        let answer = self.send(&Method::POST, &["jobs"], &query, Some(spec)).await?;
+        let is_earlier_release = earlier_releases::lacks_parameter(&answer, REQUEST_ID);
         match (is_earlier_release, answer.is_repeated) {
             (false, _) => read_submitted(&answer),
-            (true, false) => read(&send(servers, &Method::POST, &["jobs"], &query[..1], Some(spec)).await?),
+            (true, false) => read(&self.send(&Method::POST, &["jobs"], &query[..1], Some(spec)).await?),
             (true, true) => Err(Refusal::Broken("an instance of an earlier release has taken over".to_owned())),
         }
     }
@@ -314,7 +273,7 @@ impl BatchClient {
     pub(crate) async fn try_update(&self, job: JobId, update: &Update) -> Result<bool, Refusal> {
         let body = serde_json::to_value(update).unwrap_or_default();
         match self.ask::<Changed>(Method::POST, &[&job.to_string(), "update"], &[], Some(&body)).await {
-            Err(Refusal::Refused { status: 400, message }) if message.contains("unknown field") => Ok(false),
+            Err(Refusal::Refused { code: RefusalCode::UnknownField, .. }) => Ok(false),
             answer => answer.map(|_| true),
         }
     }
@@ -355,7 +314,7 @@ mod tests {
                 Answer { status: StatusCode::SERVICE_UNAVAILABLE, headers: HeaderMap::new(), body, is_repeated };
             read_submitted(&answer).err()
         };
-        assert_eq!(refusal(false), Some(Refusal::Refused { status: 503, message: "no leader".to_owned() }));
+        assert_eq!(refusal(false), Some(Refusal::new(RefusalCode::OutcomeUnknown, "no leader")));
         assert_eq!(refusal(true), Some(Refusal::Broken("no leader".to_owned())));
     }
 }
