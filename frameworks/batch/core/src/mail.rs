@@ -1,6 +1,6 @@
 //! Decides which mail a job causes, and writes it. A mail is sent once the change behind it is stored, and at most once.
 
-use crate::{Batch, Body, Element, Job, Phase, node_states::one_line};
+use crate::{Batch, Body, Cancelled, Element, Job, Phase, node_states::one_line};
 use batch_api::{
     ElementId, End, Outcome,
     slurm::{CLUSTER, hostlist},
@@ -116,7 +116,7 @@ impl Batch {
         // The elements have had their own mail, except for those that were cancelled together before their start.
         let is_told =
             job.spec.array.is_some() && job.mails_elements() && job.elements.len() >= job.tally.total as usize;
-        let is_invalid = job.cancelled.as_ref().is_some_and(|cancelled| cancelled.why.contains("can never be met"));
+        let is_invalid = job.cancelled.as_ref().is_some_and(Cancelled::is_for_dependency);
         let invalid = (is_invalid && job.wants(MailType::InvalidDepend)).then_some("Invalid dependency");
         if let Some(event) = invalid.or_else(|| job.end_event(outcome)).filter(|_| !is_told) {
             let element = job.elements.get(&0).filter(|_| job.spec.array.is_none()).map(|element| (0, &**element));

@@ -4,7 +4,7 @@ pub(crate) mod hold;
 mod suspend;
 pub(crate) mod update;
 
-use crate::{Answer, Batch, Caller, Cancelled, Command, Job, Phase, Refused};
+use crate::{Answer, Batch, Caller, Cancelled, Command, Job, Phase, Refused, job::CancelCause};
 use batch_api::{
     ElementId, Ending, JobId, Spec,
     slurm::is_credential,
@@ -187,15 +187,15 @@ impl Batch {
         let job = self.known_job(id)?;
         let left = job.tally.total.saturating_sub(job.tally.over());
         if left > 0 {
-            self.cancel_job(id, "cancelled on request");
+            self.cancel_job(id, CancelCause::Request, "cancelled on request");
             self.note_canceller(id, uid);
         }
         Ok(Answer::Done(left))
     }
 
     /// Ends everything of a job that is not over.
-    pub(crate) fn cancel_job(&mut self, id: JobId, why: &str) {
-        let cancelled = Cancelled { why: why.to_owned(), at_ms: self.now.wall.0 };
+    pub(crate) fn cancel_job(&mut self, id: JobId, cause: CancelCause, why: &str) {
+        let cancelled = Cancelled { why: why.to_owned(), at_ms: self.now.wall.0, cause: Some(cause) };
         self.change_job(id, |job| job.cancel(cancelled));
         let Some(job) = self.job(id).cloned() else { return };
         for index in job.elements.keys() {

@@ -9,7 +9,7 @@ mod singleton;
 
 pub(crate) use dependents::DependencyState;
 
-use crate::{Batch, Job};
+use crate::{Batch, Job, job::CancelCause};
 use aftercorr::AftercorrIndex;
 use batch_api::{ElementId, JobId};
 use dependents::Dependents;
@@ -109,7 +109,7 @@ impl Batch {
         if let Some((DependencyState::Never, dependency)) =
             job.unmet_dependency().filter(|_| !job.is_over() && !job.survives_invalid_dependency())
         {
-            self.cancel_job(id, &self.never_met(dependency));
+            self.cancel_job(id, CancelCause::Dependency, &self.never_met(dependency));
         }
         self.queue.remove(id);
         self.end_waiting(id);

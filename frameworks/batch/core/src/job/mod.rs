@@ -83,6 +83,32 @@ pub struct Cancelled {
     pub why: String,
     /// When, in milliseconds since 1970.
     pub at_ms: u64,
+    /// None in jobs that a release before 0.6 has stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cause: Option<CancelCause>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum CancelCause {
+    /// One of the job's dependencies can never be met.
+    Dependency,
+    /// The job's schedule has no further time.
+    ScheduleEnded,
+    /// Somebody has asked for the cancellation. Causes of later releases are also read as this one.
+    #[serde(other)]
+    Request,
+}
+
+impl Cancelled {
+    /// Whether the job was cancelled because a dependency can never be met.
+    pub(crate) fn is_for_dependency(&self) -> bool {
+        match self.cause {
+            Some(cause) => cause == CancelCause::Dependency,
+            // Earlier releases only stored their message.
+            None => self.why.contains("can never be met"),
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -261,5 +287,22 @@ impl Job {
     #[must_use]
     pub fn ended_ms(&self) -> Option<u64> {
         self.is_over().then_some(self.last_end_ms)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn is_for_dependency(stored: &str) -> bool {
+        serde_json::from_str::<Cancelled>(stored).unwrap().is_for_dependency()
+    }
+
+    #[test]
+    fn the_wording_of_a_cancellation_only_counts_without_a_stored_cause() {
+        assert!(is_for_dependency(r#"{"why": "any words", "at_ms": 1, "cause": "dependency"}"#));
+        assert!(!is_for_dependency(r#"{"why": "it can never be met", "at_ms": 1, "cause": "of_a_later_release"}"#));
+        assert!(is_for_dependency(r#"{"why": "afterok:1 can never be met, because job 1 failed", "at_ms": 1}"#));
+        assert!(!is_for_dependency(r#"{"why": "cancelled on request", "at_ms": 1}"#));
     }
 }

@@ -67,7 +67,7 @@ mod tests {
     #[test]
     fn states_refer_to_the_period_only_if_it_has_bounds() {
         let mut job = Job::new(JobId(1), "ann".to_owned(), 1000, batch_api::Spec::default());
-        job.cancel(crate::Cancelled { why: String::new(), at_ms: 5000 });
+        job.cancel(crate::Cancelled { why: String::new(), at_ms: 5000, cause: None });
         let admits = |state, period, now_ms| {
             let selection = Selection { states: Some(vec![state]), period, ..Selection::default() };
             admits_element(&selection, &job, None, now_ms)

@@ -1,6 +1,6 @@
 //! Handles retry delays, begin times and cron schedules. A scheduled job submits a copy of itself at each of its times.
 
-use crate::{Batch, Element, Job, Phase, store::Key};
+use crate::{Batch, Element, Job, Phase, job::CancelCause, store::Key};
 use batch_api::{ElementId, JobId, Spec};
 use std::sync::Arc;
 
@@ -71,7 +71,7 @@ impl Batch {
         self.change_job(id, |job| job.next_ms = next);
         match next {
             Some(next) => self.queue.wake_at(next, ElementId { job: id, index: 0 }),
-            None => self.cancel_job(id, "its last scheduled time has passed"),
+            None => self.cancel_job(id, CancelCause::ScheduleEnded, "its last scheduled time has passed"),
         }
     }
 }
