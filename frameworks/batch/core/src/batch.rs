@@ -1,4 +1,4 @@
-//! The state, and what goes on when something happens.
+//! The state of the core, and the function that handles each input.
 
 use crate::{
     Body, Input, Job,
@@ -26,35 +26,36 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
-/// How often it is looked whether jobs can be forgotten.
+/// The interval between searches for ended jobs that can be forgotten.
 const FORGET_EVERY: Duration = Duration::from_secs(60);
 
-/// For so long after the start of a drain no offers are held, because services need them for their replacements.
+/// The core holds no offers for this time after a drain starts, because services need them for their replacements.
 const HOLD_PAUSE: Duration = Duration::from_secs(10);
 
-/// Turns the stored key of an attempt into the one that its tasks and its owner get.
+/// Turns the stored key of an attempt into the key that its tasks and its owner get.
 pub type DeriveKey = Arc<dyn Fn(&str) -> String + Send + Sync>;
 
 #[derive(Clone)]
 pub struct Config {
-    /// A task on an agent that does not answer for so long is given up, and its job run again. Slurm's default.
+    /// If an agent does not answer for this time, its tasks count as lost, and their jobs run again. The default is
+    /// Slurm's.
     pub lost_after: Duration,
-    /// For so long a job is remembered after its end.
+    /// How long a job is kept after its end.
     pub keep: Duration,
-    /// So many jobs that are over are remembered at most, with their elements.
+    /// The limit on the ended jobs that are kept. Their elements count too.
     pub keep_max: usize,
     /// The budget of the store.
     pub store_bytes: u64,
     /// Whether ended jobs move to an archive.
     pub archives: bool,
     pub reconcile_every: Duration,
-    /// Draws a key by which the tasks of one attempt know each other.
+    /// Generates the random key with which the tasks of one attempt authenticate each other.
     pub key: Arc<dyn Fn() -> String + Send + Sync>,
-    /// Makes the key that tasks get from the one that is drawn and stored.
+    /// Derives the key that tasks get from the generated key, which is the one that is stored.
     pub derive_key: DeriveKey,
     /// The address at which jobs reach the framework.
     pub address: String,
-    /// Whether jobs may start before one that has no place. Only benchmarks turn it off.
+    /// Whether jobs may pass a job that waits for resources. Only benchmarks turn this off.
     pub backfill: bool,
     /// Whether ended attempts wait for [`Input::Accounted`] before they are forgotten.
     pub accounting: bool,
@@ -64,24 +65,26 @@ pub struct Config {
     pub awaits_users: bool,
 }
 
-/// What readers see: everything that is stored, and why what waits does so. A copy costs nothing.
+/// The read model: all stored state, and the reasons why jobs wait. Cloning it is cheap, because its collections are
+/// shared.
 #[derive(Debug, Clone, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct View {
     pub jobs: OrdMap<JobId, Arc<Job>>,
-    /// By partition, the job for which room is reserved, and its latest start by the time limits of others, in
-    /// milliseconds since 1970.
+    /// For each partition, the job for which resources are reserved, and its latest start in milliseconds since 1970.
+    /// That time follows from the time limits of running jobs.
     pub(crate) reserved: OrdMap<String, (JobId, Option<u64>)>,
-    /// By partition, the first job that only waits for room. Empty without a policy and without partitions.
+    /// For each partition, the first job that only waits for resources. This is empty without a policy and without
+    /// partitions.
     pub(crate) first_waiting: OrdMap<String, JobId>,
     pub(crate) counts: crate::scheduler::counts::Counts,
-    /// None until an agent is offered.
+    /// The least memory of the offered agents. None until an agent is offered.
     pub(crate) least_memory: Option<crate::scheduler::size::LeastMemory>,
     /// The demands of waiting jobs.
     pub(crate) demands: Arc<Vec<DemandName>>,
-    /// Their latest starts by the master's plan.
+    /// The time by which the master plans to have room for each of those demands.
     pub(crate) starts: Arc<BTreeMap<String, proto_types::time::Wall>>,
-    /// Set while the framework has periods, but lacks the permission for them.
+    /// The problem to show while the master refuses the framework's reserved periods for lack of a permission.
     pub refused_periods: Option<Arc<Problem>>,
     /// Whether demands depend on [`Input::Agents`] now.
     pub needs_agents: bool,
@@ -94,13 +97,13 @@ pub struct View {
     pub policy_version: u64,
     /// The partitions that agents name with their attribute.
     pub agent_partitions: Arc<AgentPartitions>,
-    /// Whether those are stored, even if there are none.
+    /// Whether `agent_partitions` is known, even if it is empty.
     pub knows_agent_partitions: bool,
     /// The jobs that have not ended.
     pub(crate) unended: OrdSet<JobId>,
-    /// Those of them that lack the values of their secrets.
+    /// The unended jobs that still lack the values of their secrets.
     pub(crate) without_secrets: OrdSet<JobId>,
-    /// What each user has used.
+    /// The usage of each user, for fair shares.
     pub(crate) shares: Shares,
     /// The end of the last period of other work that `shares` includes, in milliseconds since 1970.
     pub other_work_billed_ms: u64,
@@ -109,7 +112,7 @@ pub struct View {
     pub(crate) maintenance: Maintenance,
     /// The agents that are out of service, by hostname.
     pub(crate) outages: OrdMap<String, crate::node_states::Outage>,
-    /// The host name and the conditions in the last offer of each agent that had any.
+    /// The hostname and the conditions of each agent whose last offer had conditions.
     pub(crate) conditions: OrdMap<AgentId, (String, Vec<proto_types::AgentCondition>)>,
     pub(crate) start_failures: Vec<crate::node_states::unfit::StartFailure>,
     /// The records that the accounting database has not confirmed.
@@ -118,20 +121,19 @@ pub struct View {
     /// The jobs with tasks whose state has been unknown for too long.
     pub(crate) unknown_tasks: OrdMap<JobId, crate::status::problems::UnknownTasks>,
     pub(crate) statistics: batch_api::Statistics,
-    /// The room that the jobs take which have not ended.
+    /// The space that unended jobs take in the store.
     pub store_usage: StoreUsage,
-    /// The scripts and environments that are stored apart from their jobs. Release 0.4 cannot read them.
+    /// The number of scripts and environments that are stored apart from their jobs. Release 0.4 cannot read them.
     pub shared_parts: usize,
     pub(crate) to_archive: Arc<[JobId]>,
 }
 
-/// Everything that the framework knows and does, as one value: what happens goes in with the time, what is to be done
-/// comes out.
+/// The whole state of the framework. It takes an input and the time, and returns effects.
 #[derive(Debug)]
 pub struct Batch {
     pub(crate) config: Config,
     pub(crate) view: View,
-    /// The number of the last job.
+    /// The highest job number that has been used or skipped.
     pub(crate) last: JobId,
     /// The jobs by the ids of their submissions.
     pub(crate) submissions: BTreeMap<String, JobId>,
@@ -140,19 +142,20 @@ pub struct Batch {
     pub(crate) queue: Queue,
     pub(crate) charges: crate::scheduler::charges::Charges,
     pub(crate) dependencies: DependencyTracker,
-    /// What is launched or runs.
+    /// The attempts that are being launched or are running.
     pub(crate) attempts: BTreeMap<ElementId, Attempt>,
     /// The chains of successors that this leader has launched, by their first tasks.
     pub(crate) chains: BTreeMap<TaskId, ChainProgress>,
     pub(crate) nodes: Nodes,
-    /// The details of the offers that come next.
+    /// The details of the next offers, which the master sends just before them.
     pub(crate) offer_details: BTreeMap<OfferId, OfferDetails>,
     pub(crate) demands: Demands,
     pub(crate) competition: Competition,
     pub(crate) aging: Aging,
-    /// The agents that run something, and others that were offered lately.
+    /// The agents that run a task of this framework, and those that were offered recently.
     pub(crate) known: BTreeMap<AgentId, Arc<AgentInfo>>,
-    /// Other agents to which a retry may grow, with the time when they were last known, in milliseconds since 1970.
+    /// Agents that are no longer offered, but that a retry with more memory may use. Each has the time when it was last
+    /// known, in milliseconds since 1970.
     pub(crate) idle: BTreeMap<AgentId, (u64, Arc<AgentInfo>)>,
     /// The hostnames that the master has sent since the last tick, by the agent's id.
     pub(crate) hostnames: BTreeMap<String, String>,
@@ -165,12 +168,13 @@ pub struct Batch {
     pub(crate) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
     pub(crate) now: Now,
-    /// Whether offers are asked for; none: the master has not been told.
+    /// Whether the master was last told that offers are wanted. None if it has not been told yet.
     pub(crate) asking: Option<bool>,
-    /// Whether something may begin for which refused offers could do.
+    /// Whether a change since the last input may let a job start on resources that were declined.
     pub(crate) has_changes: bool,
+    /// Whether offers were declined since the last revive.
     pub(crate) refused: bool,
-    /// Whether the master is too old for demands, so that only held offers can collect room.
+    /// Whether the master is too old for demands, so that the core must hold offers to collect resources.
     pub(crate) holds_offers: bool,
     /// No offers are held for a waiting job before this time.
     pub(crate) holds_from: Monotonic,
@@ -211,7 +215,7 @@ impl View {
         self.unended.iter().filter_map(|id| self.jobs.get(id).map(Arc::as_ref))
     }
 
-    /// A job for changing. Readers keep the copy that they have.
+    /// Gives write access to a job. Readers keep their earlier copy.
     pub(crate) fn job_mut(&mut self, id: JobId) -> Option<&mut Job> {
         self.jobs.get_mut(&id).map(Arc::make_mut)
     }
@@ -374,7 +378,8 @@ impl Batch {
 
     fn on_tick(&mut self) {
         self.end_times.expire(self.now.monotonic);
-        // A schedule submits jobs, whose numbers may have been used after a backup.
+        // Timers wait for the restore check, because a schedule could otherwise reuse job numbers that were given out
+        // after the backup.
         if !self.view.restore.is_checking() {
             for element in self.queue.due(self.now.wall.0) {
                 self.on_timer(element);
@@ -400,7 +405,8 @@ impl Batch {
         }
     }
 
-    /// Says whether offers are wanted, if that has changed. What was refused comes again for jobs that were not there then.
+    /// Revives offers when jobs begin to wait, and suppresses them when the queue is empty. It also revives them if
+    /// declined resources may suit a job now.
     fn revive_or_suppress(&mut self) {
         if !self.view.subscribed {
             return;

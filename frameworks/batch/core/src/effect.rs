@@ -1,4 +1,4 @@
-//! What the framework does.
+//! The effects of the core, and its replies to clients.
 
 use crate::{Event, RequestId};
 use batch_api::JobId;
@@ -9,23 +9,25 @@ use std::time::Duration;
 #[derive(Debug, Clone, PartialEq)]
 pub enum Body {
     Accept {
-        /// How, agent by agent.
+        /// The accepted offers and their launches, for each agent.
         acceptances: Vec<Acceptance>,
         all_or_nothing: bool,
     },
-    /// Refuse offers for so long.
+    /// Decline offers, and ask the master not to offer their resources again for this time.
     Decline(Vec<OfferId>, Duration),
     Kill(Vec<TaskId>, KillPolicy),
-    /// Send this to the built-in executor of an agent.
+    /// Send a change of a running task to the built-in executor of its agent.
     Control(proto_types::AgentId, batch_api::TaskControl),
     Acknowledge(TaskStatus),
     /// Tell the master what the framework waits for.
     SetDemands(Vec<Demand>),
+    /// Ask for no more offers.
     Suppress,
-    /// Offers are wanted, also of what was refused.
+    /// Ask for offers again, including those that were declined.
     Revive,
-    /// Ask what became of tasks; of none: of all.
+    /// Ask the master for the states of these tasks. An empty list asks about all tasks.
     Reconcile(Vec<Query>),
+    /// Add an event to the history.
     Record(Box<Event>),
     Mail(Box<crate::MailMessage>),
     Reply(RequestId, Result<Answer, Refused>),
@@ -34,28 +36,29 @@ pub enum Body {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
     Submitted(JobId),
+    /// The number of affected elements or agents, or 1 for a change of a whole job or the policy.
     Done(u32),
 }
 
-/// Why nothing was done.
+/// Why a command was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// What was sent is wrong.
+    /// A value in the request is not allowed.
     #[error("{field}: {message}")]
     Invalid {
         field: String,
-        /// What is wrong, and what would be right.
+        /// Says what is wrong, and which values are allowed.
         message: String,
     },
     #[error("there is no job {0}; ended jobs are forgotten after a while")]
     NotFound(JobId),
-    /// It cannot be done with this job as it is.
+    /// The current state of the job or the cluster does not allow the command.
     #[error("{0}")]
     Conflict(String),
-    /// It may be possible in a moment.
+    /// The command has changed nothing, and may succeed in a moment.
     #[error("{0}")]
     Busy(String),
-    /// The caller may not do it. The first words are Slurm's.
+    /// The caller lacks a permission. The message begins with Slurm's words.
     #[error("Access/permission denied: {0}")]
     Forbidden(String),
 }
@@ -76,8 +79,8 @@ impl Action for Body {
         }
     }
 
-    /// The end of an element is stored with the launch that takes its place. The end of a job comes with a record, which
-    /// is not deferred.
+    /// Acknowledgements may wait, so that the end of an element is stored in one commit with the next launch. The end
+    /// of a whole job is stored at once, because it comes with an event.
     fn is_deferrable(&self) -> bool {
         matches!(self, Self::Acknowledge(_))
     }

@@ -1,54 +1,57 @@
-//! What the framework reacts to.
+//! The inputs of the core: commands of clients, events of the master, and results of the server's own work.
 
 use crate::{Caller, RestoreCheck, policy::AgentPartitions};
 use batch_api::{JobId, Spec, Update, policy::PolicyChange, slurm::StepReport, spec::Array};
 use proto_types::{AgentId, SchedulerEvent};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// Names a request until it is answered.
+/// Identifies a client's request, so that the reply reaches that client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId(pub u64);
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Input {
-    /// A client wants something; it is answered with [`crate::Body::Reply`].
+    /// A client's command. The core answers it with [`crate::Body::Reply`].
     Command {
         request: RequestId,
         command: Command,
     },
     Scheduler(SchedulerEvent),
-    /// A step in finding out whether the store was restored from a backup.
+    /// A step of the check that finds out whether the store was restored from a backup.
     RestoreCheck(RestoreCheck),
-    /// The accounting database has these records.
+    /// The accounting database has stored these records.
     Accounted(Vec<crate::accounting::RecordKey>),
-    /// The archive has these jobs of [`crate::View::to_archive`].
+    /// The archive has stored these jobs of [`crate::View::to_archive`].
     Archived(Vec<Arc<crate::Job>>),
-    /// The steps in one of [`crate::View::step_files`]. Empty: it has none, or cannot be read.
+    /// The steps that were read from one of [`crate::View::step_files`]. The list is also empty if the file cannot be
+    /// read.
     StepFile(crate::accounting::RecordKey, Vec<batch_api::slurm::StepRecord>),
-    /// The partitions that the cluster's agents define, by the master's list.
+    /// The partitions that the agents in the master's list define.
     AgentPartitions(AgentPartitions),
-    /// The master's list of agents. Offers don't show those that other frameworks fill.
+    /// The master's list of agents. The core needs it because an agent that other frameworks fill is not offered.
     Agents(BTreeMap<AgentId, crate::ListedAgent>),
-    /// The latest starts that the master gives, by the id of a demand.
+    /// The time by which the master plans to have room for each demand, by the demand's id.
     Starts(BTreeMap<String, proto_types::time::Wall>),
     /// The values of a job's secrets and configuration files, or why they cannot be fetched.
     Secrets {
         job: JobId,
         values: Result<crate::SecretValues, String>,
     },
-    /// What the master says about [`crate::View::users`]. Those whom it does not know are left out.
+    /// The master's current state of each user in [`crate::View::users`]. Users that the master does not know are left
+    /// out.
     Users(BTreeMap<String, crate::UserState>),
-    /// What owners hold outside of jobs now.
+    /// The resources that each owner currently holds outside of batch jobs.
     OtherWork(crate::OtherWork),
-    /// Periods of such work that have ended, the oldest first.
+    /// The usage outside of batch jobs in periods that have ended, the oldest first.
     OtherUsage(Vec<crate::UsagePeriod>),
-    /// Time passes; several times a second.
+    /// The server sends this several times a second, so that timers can fire.
     Tick,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Command {
-    /// Carry out a command if this caller may give it. Other commands come from clients that nobody has identified.
+    /// Carry out a command if this caller may give it. A command without this wrapper comes from an unidentified
+    /// client.
     As {
         caller: Caller,
         command: Box<Command>,
@@ -74,18 +77,19 @@ pub enum Command {
     },
     Cancel {
         job: JobId,
-        /// Of its array only these; none: all.
+        /// The array elements to cancel. Default: the whole job.
         elements: Option<Array>,
     },
     Hold(JobId),
     Release(JobId),
+    /// Let jobs start again after a restore has held the queue.
     ReleaseQueue,
     ApplyPolicy(Box<PolicyChange>),
     /// Take agents out of service, or return them.
     UpdateNodes(Box<crate::NodeChange>),
     Requeue {
         job: JobId,
-        /// Of its array only these; none: all that were begun.
+        /// The array elements to requeue. Default: all that have started.
         elements: Option<Array>,
     },
     /// Record the steps of a running job.
@@ -99,7 +103,7 @@ pub enum Command {
     },
     Prioritise {
         job: JobId,
-        /// Higher ones go first.
+        /// Jobs with a higher priority start first.
         priority: i32,
     },
 }

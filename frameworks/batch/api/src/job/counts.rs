@@ -45,7 +45,7 @@ impl ElementCounts {
         self.lost + self.timed_out + self.out_of_memory + self.failed + self.preempted
     }
 
-    /// The worst with which any is over.
+    /// The worst outcome of the elements that have ended.
     #[must_use]
     pub fn worst(&self) -> Option<Outcome> {
         Outcome::ALL.into_iter().rev().find(|outcome| self.clone().of(*outcome) > &mut 0)

@@ -118,7 +118,7 @@ impl JobSummary {
         ["PENDING", "RUNNING", "SCHEDULED"].into_iter().chain(Outcome::ALL.map(Outcome::name))
     }
 
-    /// How often it failed and was tried again, and why last: `3 times, last failure: exit code 1`. None: never.
+    /// Describes the job's retries, such as `3 times, last failure: exit code 1`. None if there were no retries.
     #[must_use]
     pub fn restarts(&self) -> Option<String> {
         let times = match self.failures {

@@ -48,7 +48,7 @@ impl RankId {
         TaskId::new(format!("{job}{index}.{attempt}.{rank}")).unwrap_or_else(|_| unreachable!("numbers make an id"))
     }
 
-    /// What a task is; none: it is not one of a job.
+    /// Reads the id of a task. None if the task does not belong to a job.
     #[must_use]
     pub fn of(task: &TaskId) -> Option<Self> {
         let mut parts = task.as_str().split('.');

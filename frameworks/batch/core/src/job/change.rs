@@ -1,21 +1,22 @@
-//! Every change of a job or element goes through here, which stores it, shows it and marks the job for its dependents.
+//! Changes jobs and elements. These functions store the change, update the view, and mark the job so that its
+//! dependents are checked.
 
 use crate::{Batch, Element, Job, Phase, store::Key};
 use batch_api::{ElementId, End, JobId, Outcome};
 use std::sync::Arc;
 
 impl Batch {
-    /// A job, as it is shown.
+    /// The job with this id in the view.
     pub(crate) fn job(&self, id: JobId) -> Option<&Arc<Job>> {
         self.view.jobs.get(&id)
     }
 
-    /// An element, unless it was never begun.
+    /// The element with this id, if it has started or ended.
     pub(crate) fn element(&self, id: ElementId) -> Option<&Element> {
         self.job(id.job)?.elements.get(&id.index).map(|element| &**element)
     }
 
-    /// Changes what is known of a job itself.
+    /// Changes and stores a job's own fields. Use [`Self::put_element`] for its elements.
     pub(crate) fn change_job(&mut self, id: JobId, change: impl FnOnce(&mut Job)) {
         let Some(job) = self.view.jobs.get_mut(&id) else { return };
         change(Arc::make_mut(job));
@@ -23,7 +24,7 @@ impl Batch {
         self.dependencies.touch(id);
     }
 
-    /// An element is this from now on.
+    /// Replaces and stores an element, with the accounting record and the mail that the change causes.
     pub(crate) fn put_element(&mut self, id: ElementId, element: Element) {
         self.account(id, &element);
         self.notify(id, &element);
@@ -32,7 +33,8 @@ impl Batch {
         self.show_element(id, element);
     }
 
-    /// The same without storing it: what it says of its tasks' state is reported again.
+    /// Replaces an element in the view without storing it. Use this for facts that a new leader learns again from the
+    /// tasks.
     pub(crate) fn show_element(&mut self, id: ElementId, element: Element) {
         if let Some(job) = self.view.job_mut(id.job) {
             self.end_times.replace(id, &job.spec, job.elements.get(&id.index).map(Arc::as_ref), &element);
@@ -40,7 +42,7 @@ impl Batch {
         }
     }
 
-    /// An element may be begun as soon as its job may, or no more.
+    /// Sets whether an element only waits for its job's turn.
     pub(crate) fn set_ready(&mut self, id: ElementId, is_ready: bool) {
         let Some(job) = self.view.jobs.get_mut(&id.job).filter(|job| job.is_ready(id.index) != is_ready) else {
             return;
@@ -49,7 +51,7 @@ impl Batch {
         self.dependencies.touch(id.job);
     }
 
-    /// An element that does not run is over.
+    /// Ends an element that is not running as cancelled.
     pub(crate) fn cancel_element(&mut self, id: ElementId, why: &str) {
         let before = self.element(id).cloned().unwrap_or(Element::new(self.now.wall.0));
         let end = End {

@@ -1,4 +1,5 @@
-//! Changes of an array that only its waiting elements get. The others keep the settings with which they have started.
+//! Some changes of an array only apply to its waiting elements. The other elements keep the settings with which they
+//! started.
 
 use crate::{Batch, Element, Job, Phase, store::Key};
 use batch_api::{ElementId, Spec};
@@ -9,7 +10,7 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct EarlierSettings {
-    /// `partition`, `account`, `qos` or `reservation`. An empty name means none.
+    /// The names of the `partition`, `account`, `qos` or `reservation`. An empty name means that the attempt had none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub names: BTreeMap<String, String>,
     /// 0 means unlimited.
@@ -20,22 +21,22 @@ pub struct EarlierSettings {
 /// How a change of an array affects the time limits of its started elements.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TimeChange {
-    /// They keep their limits, also if a new partition gives the array one.
+    /// Started elements keep their limits, even if a new partition gives the array a limit.
     None,
-    /// They get the new limit if it is shorter.
+    /// Running elements get the new limit if it is shorter.
     OnlyShorter,
     All,
 }
 
 impl Job {
-    /// Whether it is an array of which some elements still wait.
+    /// Whether the job is an array with elements that still wait.
     pub(crate) fn has_waiting_elements(&self) -> bool {
         self.spec.array.is_some() && self.counts().waiting() > 0
     }
 }
 
 impl Element {
-    /// What it keeps if its job gets the description `after`.
+    /// The settings that this element keeps if its job's spec changes from `before` to `after`.
     fn settings_to_keep(&self, before: &Spec, after: &Spec, time: TimeChange) -> Option<Box<EarlierSettings>> {
         let mut earlier = self.earlier.clone().unwrap_or_default();
         for ((kind, name), _) in before.names().into_iter().zip(after.names()).filter(|(old, new)| old != new) {
@@ -55,7 +56,7 @@ impl Element {
 }
 
 impl Batch {
-    /// Lets the started elements keep the settings that only the waiting ones get.
+    /// Lets the started elements keep their settings, because the change is only meant for the waiting ones.
     pub(crate) fn keep_settings(&mut self, job: &Job, after: &Spec, time: TimeChange) {
         let started = job.elements.iter().filter(|(_, element)| !matches!(element.phase, Phase::Waiting { .. }));
         for (index, before) in started {

@@ -7,19 +7,19 @@ use batch_api::{
 };
 use serde::{Deserialize, Serialize};
 
-/// One run of a job that was begun at least once, or is over.
+/// One run of a job. An element only exists once it has started or ended.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Element {
     pub attempt: u32,
     pub failures: u32,
     #[serde(flatten)]
     pub phase: Phase,
-    /// Where each task of the last attempt is or was.
+    /// The placement of each task of the last attempt.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ranks: Vec<Rank>,
-    /// When the last attempt was begun, in milliseconds since 1970.
+    /// When the last attempt was launched, in milliseconds since 1970.
     pub begun_ms: u64,
-    /// When all its tasks ran, in milliseconds since 1970.
+    /// Since when all tasks of the last attempt have been running, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub running_ms: Option<u64>,
     /// When somebody first asked for the last attempt's end, in milliseconds since 1970.
@@ -27,17 +27,17 @@ pub struct Element {
     pub ending_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<End>,
-    /// How the attempt before this one failed; none: it did not.
+    /// How the previous attempt failed, if it did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous_failure: Option<End>,
     /// How many attempts never reached an agent.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub unstarted: u32,
-    /// The key that admits a process to the agents of the last attempt, or what that key is derived from. Empty if no
-    /// task starts others.
+    /// The stored key of the last attempt. Processes need the key that is derived from it to start steps on the
+    /// attempt's agents. It is empty if no task starts others.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub key: String,
-    /// What the last attempt has used. None until it has ended, and on agents without cgroups.
+    /// The usage of the last attempt. None until the attempt has ended, and on agents without cgroups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consumed: Option<ResourceUsage>,
     /// Whether the last attempt waits, or waited, on its agent for the resources of another element.
@@ -49,13 +49,13 @@ pub struct Element {
     /// Whether the last attempt has ended, and its sandbox has yet to be read for further steps.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_steps: bool,
-    /// What it requests after it has run out of memory or time.
+    /// The larger request of an element that has run out of memory or time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grown: Option<Grown>,
-    /// What was changed while the last attempt ran.
+    /// The changes that were made while the last attempt ran, such as a suspension.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub control: Option<Box<Control>>,
-    /// What the last attempt has kept when the rest of its array was changed.
+    /// The settings that the last attempt kept when the rest of its array was changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub earlier: Option<Box<EarlierSettings>>,
 }
@@ -63,17 +63,17 @@ pub struct Element {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "phase")]
 pub enum Phase {
-    /// It is to be tried again.
+    /// The element waits for its next attempt.
     Waiting {
-        /// Not before this time, in milliseconds since 1970.
+        /// The earliest start, in milliseconds since 1970.
         not_before_ms: u64,
     },
     Active {
-        /// Why it is being ended; none: it is not.
+        /// Why the attempt is being stopped, if it is.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         ending: Option<Ending>,
     },
-    /// It is over for good.
+    /// The element has ended, and only a requeue starts it again.
     Over,
 }
 
@@ -84,10 +84,10 @@ pub struct Rank {
     /// The hostname at the launch, if it has changed since. The names of output files contain this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub launch_host: Option<String>,
-    /// How many tasks of the job it stands for: more than one if the first starts the others.
+    /// The number of the job's tasks that this task stands for. It is more than one if this task starts the others.
     #[serde(default = "one", skip_serializing_if = "is_one")]
     pub slots: u32,
-    /// The port on which it accepts steps.
+    /// The port on which the task accepts steps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port: Option<u16>,
     /// Its whole cpus. 0 in records of earlier releases.
@@ -99,7 +99,7 @@ pub struct Rank {
     /// Its GPUs. 0 in records of earlier releases.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub gpus: u32,
-    /// What to add to its agent's times. None: the task's start gave no sign of a wrong clock.
+    /// The correction for the times that the agent reports. None if the task's start gave no sign of a wrong clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_offset_ms: Option<i64>,
 }
@@ -131,7 +131,7 @@ const fn is_one(slots: &u32) -> bool {
 }
 
 impl Element {
-    /// An element without any attempt, at this time in milliseconds since 1970.
+    /// An element that has no attempt yet. `now_ms` is in milliseconds since 1970.
     pub(crate) const fn new(now_ms: u64) -> Self {
         Self {
             attempt: 0,
@@ -155,7 +155,7 @@ impl Element {
         }
     }
 
-    /// What an attempt with this number inherits. Skipped numbers do not count as restarts.
+    /// The element at the start of the attempt with this number. Skipped numbers do not count as restarts.
     pub(crate) fn next_attempt(&self, attempt: u32, now_ms: u64) -> Self {
         Self {
             attempt,
@@ -167,17 +167,17 @@ impl Element {
         }
     }
 
-    /// The same, after somebody has asked for the end of its attempt at this time.
+    /// Records that the attempt is to be stopped. The time of the first such request is kept.
     pub(crate) fn asked_to_end(self, ending: Ending, now_ms: u64) -> Self {
         Self { phase: Phase::Active { ending: Some(ending) }, ending_ms: self.ending_ms.or(Some(now_ms)), ..self }
     }
 
-    /// Why its running attempt is being ended. None: nobody has asked for that.
+    /// Why the running attempt is being stopped, if it is.
     pub(crate) const fn ending(&self) -> Option<Ending> {
         if let Phase::Active { ending } = self.phase { ending } else { None }
     }
 
-    /// `PENDING`, `STARTING`, `RUNNING`, `SUSPENDED`, `COMPLETING` or its outcome.
+    /// The name of the element's state: `PENDING`, `STARTING`, `RUNNING`, `SUSPENDED`, `COMPLETING` or its outcome.
     #[must_use]
     pub fn state(&self) -> &'static str {
         match self.phase {
@@ -190,25 +190,25 @@ impl Element {
         }
     }
 
-    /// How often it ran before its last attempt.
+    /// How often the element ran before its last attempt.
     #[must_use]
     pub const fn restarts(&self) -> u32 {
         self.attempt.saturating_sub(self.unstarted + 1)
     }
 
-    /// With what it is over; none: it is not.
+    /// The element's outcome, once it has ended.
     #[must_use]
     pub fn outcome(&self) -> Option<Outcome> {
         let end = self.end.as_ref().filter(|_| self.phase == Phase::Over);
         end.map(|end| end.outcome)
     }
 
-    /// Whether it is a successor that is not known to have started.
+    /// Whether the element was launched as a successor, and is not known to have started.
     pub(crate) const fn waits_on_agent(&self) -> bool {
         self.is_active() && self.is_successor && self.running_ms.is_none()
     }
 
-    /// Whether it has only ever been a successor that waited.
+    /// Whether the element was launched as a successor, but has never started.
     pub(crate) const fn has_only_waited(&self) -> bool {
         match self.phase {
             Phase::Active { .. } => self.waits_on_agent() && self.restarts() == 0,

@@ -1,4 +1,4 @@
-//! Retries that learn: an element that ran out of memory or time asks for more in its next attempt.
+//! An element that has run out of memory or time can request more in its next attempt.
 
 use crate::{
     Batch, Element, Job,
@@ -12,7 +12,7 @@ use std::{borrow::Cow, sync::Arc};
 /// How often a request may grow if the job names no number of retries.
 const GROWTHS_DEFAULT: u32 = 3;
 
-/// What an element requests instead of what its job does.
+/// The amounts that an element requests instead of those in its job's spec.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grown {
     /// MiB for each task, or for each agent if the job requests its memory like that.
@@ -23,7 +23,8 @@ pub struct Grown {
 }
 
 impl Element {
-    /// The description of its present attempt, or of the next one if it waits. It is the same `Arc` if nothing differs.
+    /// The spec of the element's current attempt, or of its next one if it waits. It is the same `Arc` if nothing
+    /// differs.
     #[must_use]
     pub fn spec_for_attempt(&self, spec: &Arc<Spec>) -> Arc<Spec> {
         if !self.differs_from_job() {
@@ -41,7 +42,7 @@ impl Element {
         Arc::new(spec)
     }
 
-    /// Its time limit, without the time that it was suspended.
+    /// The element's time limit. Suspensions do not count against it.
     #[must_use]
     pub fn time_limit_seconds(&self, spec: &Spec) -> Option<u64> {
         let earlier = self.earlier.as_ref().and_then(|earlier| earlier.time_limit_seconds);
@@ -54,7 +55,7 @@ impl Element {
 }
 
 impl Job {
-    /// The job with what this element requests.
+    /// The job as it would be with this element's spec.
     #[must_use]
     pub fn for_element(&self, element: Option<&Element>) -> Cow<'_, Self> {
         let Some(element) = element.filter(|element| element.differs_from_job()) else { return Cow::Borrowed(self) };
@@ -64,7 +65,8 @@ impl Job {
 }
 
 impl Batch {
-    /// What the next attempt requests after this outcome. None if the job has not asked for that, or is at its limit.
+    /// The larger request of the next attempt after this outcome. None if the job has not asked for growth, or is at
+    /// its limit.
     pub(crate) fn grow(&self, job: &Job, element: &Element, outcome: Outcome) -> Option<Grown> {
         let retries = if job.spec.retries > 0 { job.spec.retries } else { GROWTHS_DEFAULT };
         let spec = element.spec_for_attempt(&job.spec);
@@ -83,7 +85,8 @@ impl Batch {
         }
     }
 
-    /// Remembers the agents for as long as a job runs that may grow, because idle ones are not offered meanwhile.
+    /// Remembers the known agents while a job runs whose memory may grow. Idle agents are not offered during that time,
+    /// but their sizes limit the growth.
     pub(crate) fn note_idle_agents(&mut self) {
         let running = self.attempts.keys().filter_map(|id| self.job(id.job));
         let oldest = running.filter(|job| job.spec.retry_mem.is_some()).map(|job| job.submitted_ms).min();
@@ -92,7 +95,8 @@ impl Batch {
         self.idle.extend(self.known.iter().map(|(agent, info)| (agent.clone(), (self.now.wall.0, Arc::clone(info)))));
     }
 
-    /// It grows no further than the largest suitable agent and the limits allow, or the job would wait for ever.
+    /// The memory of the next attempt. The largest suitable agent and the limits bound it, because the job would
+    /// otherwise wait for ever.
     fn more_memory(&self, user: &str, spec: &Spec, element: &Element, growth: RetryGrowth) -> Option<u64> {
         let fullest = element.ranks.iter().max_by_key(|rank| rank.mem)?;
         let same_agent = element.ranks.iter().filter(|rank| rank.agent == fullest.agent);

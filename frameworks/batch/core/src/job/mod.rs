@@ -1,4 +1,4 @@
-//! A job with all its elements. Cloning one costs nothing: readers have the same as the core.
+//! A job with all its elements. Cloning a job is cheap, so readers share the core's copy.
 
 mod change;
 pub(crate) mod control;
@@ -23,65 +23,68 @@ use std::sync::Arc;
 pub struct Job {
     pub id: JobId,
     pub user: String,
-    /// The principal who submitted it, or its schedule or parent. None: they had no credential, or 0.3 stored the job.
+    /// The principal who submitted the job, or who submitted its schedule or parent. None if the submitter had no
+    /// credential, or release 0.3 stored the job.
     pub submitter: Option<String>,
-    /// Why it may not start with the permissions that its users have now.
+    /// Why the current permissions of the job's users keep it from starting.
     pub(crate) lost_permission: Option<String>,
-    /// When, in milliseconds since 1970.
+    /// When the job was submitted, in milliseconds since 1970.
     pub submitted_ms: u64,
     pub spec: Arc<Spec>,
     pub(crate) numbering: Numbering,
-    /// Whether it was cancelled: all elements that were never begun are over by that.
+    /// Set if the whole job was cancelled. That ends all elements that never started, although they have no entry in
+    /// `elements`.
     pub cancelled: Option<Cancelled>,
-    /// The id of the last identified user who cancelled it or some of its elements.
+    /// The Unix id of the last identified user who cancelled the job or some of its elements.
     pub cancelled_by: Option<u32>,
-    /// Of one that is run again and again: when the next time is, in milliseconds since 1970.
+    /// The next time of a job with a schedule, in milliseconds since 1970.
     pub next_ms: Option<u64>,
-    /// The last job that it submitted.
+    /// The latest job that this job's schedule has submitted.
     pub last_run: Option<JobId>,
-    /// The elements that may be begun as soon as the job may.
+    /// The elements that only wait for the job's turn.
     pub ready: OrdSet<u32>,
-    /// The elements that are held by themselves.
+    /// The elements that are held individually.
     pub(crate) held_elements: OrdSet<u32>,
-    /// Those of them that would be in `ready`.
+    /// The held elements that return to `ready` when they are released.
     pub(crate) ready_when_released: OrdSet<u32>,
     pub(crate) admin_holds: crate::commands::hold::AdminHolds,
-    /// The elements that were begun at least once, or are over.
+    /// The elements that have started at least once, or have ended.
     pub elements: OrdMap<u32, Arc<Element>>,
     pub tally: ElementCounts,
-    /// What its running elements have requested.
+    /// The resources that the running elements have requested.
     pub requested: Requested,
-    /// When it was begun first, in milliseconds since 1970; what it waited for counts no more then.
+    /// When the job's first element was launched, in milliseconds since 1970.
     pub begun_ms: Option<u64>,
     pub failures: u32,
     pub last_failure: Option<End>,
-    /// The id by which a repeated submission is recognised.
+    /// The client's id of the submission, by which a repeated request is recognised.
     pub(crate) submission: Option<String>,
     /// The number of recorded steps in all elements.
     pub(crate) steps: usize,
-    /// When its last element ended, in milliseconds since 1970.
+    /// When the most recent element ended, in milliseconds since 1970.
     pub(crate) last_end_ms: u64,
-    /// How many of its elements have only waited as successors.
+    /// The number of elements that were launched as successors, but have never started.
     pub(crate) only_waited: u32,
-    /// How many successors its elements get.
+    /// The number of successors that each element gets.
     pub(crate) chain_length: ChainLength,
-    /// How many of its active elements share the resources of another one: all but one of each chain.
+    /// The number of active elements that share another element's resources. These are all but one of each chain.
     pub(crate) chained: u32,
-    /// The values of its secrets, or why they are missing. None: it needs none, or they were not fetched yet.
+    /// The values of the job's secrets, or why they are missing. None if the job has no secrets, or they have not been
+    /// fetched yet.
     pub(crate) secrets: Option<Result<crate::SecretValues, String>>,
-    /// What its elements need.
+    /// The resources and constraints that each element needs.
     pub(crate) shape: Arc<Shape>,
-    /// Its dependencies with their states, the worst first.
+    /// The job's dependencies with their states, the worst first.
     pub(crate) dependencies: OrdSet<(DependencyState, Dependency)>,
     /// For a singleton: the latest earlier job of the same user and name that has not ended.
     pub(crate) predecessor: Option<JobId>,
 }
 
-/// That a job was cancelled as a whole.
+/// The cancellation of a whole job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cancelled {
     pub why: String,
-    /// When, in milliseconds since 1970.
+    /// When the job was cancelled, in milliseconds since 1970.
     pub at_ms: u64,
     /// None in jobs that a release before 0.6 has stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -169,22 +172,23 @@ impl Job {
         job
     }
 
-    /// The indices of its elements.
+    /// The indices of all elements. A job without an array has the index 0.
     pub(crate) fn indices(&self) -> impl Iterator<Item = u32> {
         self.spec.array.iter().flat_map(Array::indices).chain(self.spec.array.is_none().then_some(0))
     }
 
-    /// Whether it has an element of this index.
+    /// Whether the job has an element with this index.
     pub(crate) fn has(&self, index: u32) -> bool {
         self.spec.array.as_ref().map_or(index == 0, |array| array.has(index))
     }
 
-    /// Whether an element has never started, and is not over by itself.
+    /// Whether an element has never started, and has not ended individually either.
     pub(crate) fn awaits_first_start(&self, index: u32) -> bool {
         self.elements.get(&index).is_none_or(|element| element.attempt == 0 && element.phase != Phase::Over)
     }
 
-    /// An element is this from now on. One that waits is made ready by whoever knows the time.
+    /// Replaces an element, and updates the job's counts. The element leaves `ready`. If it waits, the caller makes it
+    /// ready again when its time has come.
     pub(crate) fn put(&mut self, index: u32, element: Element) {
         if let Some(before) = self.elements.get(&index)
             && let Some(count) = counter_of(&mut self.tally, before)
@@ -229,7 +233,8 @@ impl Job {
         *memory_bytes = memory_bytes.wrapping_sub(before[1]).wrapping_add(after[1]);
     }
 
-    /// What one task has requested. Its record only has whole numbers, and the description lacks what depends on the agent.
+    /// The resources that one task has requested. Both the rank and the spec are needed, because the rank only has
+    /// whole numbers, and the spec lacks the amounts that depend on the agent.
     #[must_use]
     pub fn requested_by(&self, rank: &Rank) -> Requested {
         let slots = if self.spec.gpu_spread().is_some() { 0.0 } else { f64::from(rank.slots) };
@@ -239,7 +244,7 @@ impl Job {
         }
     }
 
-    /// Everything that was never begun is over. Those that were begun and wait have to be ended one by one.
+    /// Ends all elements that never started. The caller must end those that have an entry in `elements`.
     pub(crate) fn cancel(&mut self, cancelled: Cancelled) {
         if self.cancelled.is_some() {
             return;
@@ -253,7 +258,7 @@ impl Job {
         self.cancelled = Some(cancelled);
     }
 
-    /// Whether all of it was begun, or never will be.
+    /// Whether every element has started, or never will.
     #[must_use]
     pub fn is_begun(&self) -> bool {
         self.cancelled.is_some() || (self.elements.len() >= self.tally.total as usize && self.only_waited == 0)
@@ -264,26 +269,26 @@ impl Job {
         self.tally.over() >= self.tally.total
     }
 
-    /// Its elements by state, as users see them: a chain of successors runs one element, and its others wait.
+    /// The elements by state, as users see them. Only one element of a chain of successors counts as active.
     #[must_use]
     pub const fn counts(&self) -> ElementCounts {
         ElementCounts { active: self.tally.active.saturating_sub(self.chained), ..self.tally }
     }
 
-    /// How many more of it may be begun now.
+    /// The number of further elements that the array's limit allows to run now.
     #[must_use]
     pub fn free_array_slots(&self) -> u32 {
         let at_once = self.spec.array.as_ref().and_then(|array| array.at_once);
         at_once.map_or(u32::MAX, |at_once| at_once.get().saturating_sub(self.tally.active))
     }
 
-    /// With what it is over: the worst of its elements; none: it is not.
+    /// The worst outcome of the job's elements, once all of them have ended.
     #[must_use]
     pub fn outcome(&self) -> Option<Outcome> {
         if self.is_over() { self.tally.worst() } else { None }
     }
 
-    /// When its last element ended, in milliseconds since 1970.
+    /// When the job ended, in milliseconds since 1970.
     #[must_use]
     pub fn ended_ms(&self) -> Option<u64> {
         self.is_over().then_some(self.last_end_ms)

@@ -17,7 +17,7 @@ pub(crate) enum Numbering {
 }
 
 impl Job {
-    /// Its array, if each element has a number.
+    /// The job's array, if each of its elements has a job number.
     pub(crate) fn numbered_array(&self) -> Option<&Array> {
         self.spec.array.as_ref().filter(|_| self.spec.slurm.is_some())
     }
@@ -31,7 +31,7 @@ impl Job {
         }
     }
 
-    /// The element that a task means when it names the job's own number. None: no single element has that number.
+    /// The index of the element that has the job's own number, if there is one. Tasks name their element by its number.
     pub(crate) fn index_with_job_number(&self) -> Option<u32> {
         if self.spec.array.is_none() {
             return Some(0);
