@@ -134,7 +134,7 @@ pub struct Batch {
     pub(crate) config: Config,
     pub(crate) view: View,
     /// The highest job number that has been used or skipped.
-    pub(crate) last: JobId,
+    pub(crate) last_job_id: JobId,
     /// The jobs by the ids of their submissions.
     pub(crate) submissions: BTreeMap<String, JobId>,
     pub(crate) sizes: Sizes,
@@ -153,10 +153,10 @@ pub struct Batch {
     pub(crate) competition: Competition,
     pub(crate) aging: Aging,
     /// The agents that run a task of this framework, and those that were offered recently.
-    pub(crate) known: BTreeMap<AgentId, Arc<AgentInfo>>,
+    pub(crate) known_agents: BTreeMap<AgentId, Arc<AgentInfo>>,
     /// Agents that are no longer offered, but that a retry with more memory may use. Each has the time when it was last
     /// known, in milliseconds since 1970.
-    pub(crate) idle: BTreeMap<AgentId, (u64, Arc<AgentInfo>)>,
+    pub(crate) idle_agents: BTreeMap<AgentId, (u64, Arc<AgentInfo>)>,
     /// The hostnames that the master has sent since the last tick, by the agent's id.
     pub(crate) hostnames: BTreeMap<String, String>,
     pub(crate) end_times: EndTimes,
@@ -164,23 +164,23 @@ pub struct Batch {
     /// When the latest retry in each array was recorded, in milliseconds since 1970.
     pub(crate) retries_recorded: BTreeMap<JobId, u64>,
     pub(crate) time_warnings: crate::mail::TimeWarnings,
-    pub(crate) check: Check,
+    pub(crate) restore_check: Check,
     pub(crate) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
     pub(crate) now: Now,
     /// Whether the master was last told that offers are wanted. None if it has not been told yet.
-    pub(crate) asking: Option<bool>,
-    /// Whether a change since the last input may let a job start on resources that were declined.
-    pub(crate) has_changes: bool,
+    pub(crate) wants_offers: Option<bool>,
+    /// Whether something has changed that may let a job start on declined resources.
+    pub(crate) needs_revive: bool,
     /// Whether offers were declined since the last revive.
-    pub(crate) refused: bool,
+    pub(crate) has_declined_offers: bool,
     /// Whether the master is too old for demands, so that the core must hold offers to collect resources.
     pub(crate) holds_offers: bool,
     /// No offers are held for a waiting job before this time.
-    pub(crate) holds_from: Monotonic,
+    pub(crate) hold_offers_from: Monotonic,
     pacing: OfferPacing,
-    pub(crate) reconciled: Monotonic,
-    forgot: Monotonic,
+    pub(crate) last_reconcile: Monotonic,
+    last_forget: Monotonic,
 }
 
 impl Default for Config {
@@ -295,8 +295,8 @@ impl Batch {
             SchedulerEvent::Refused { call: "SetDemands", refusal: Refusal::Unauthorized(why) } => {
                 self.on_periods_refused(&why);
             }
-            SchedulerEvent::OfferDetails(all) => {
-                self.offer_details = all.into_iter().map(|details| (details.offer.clone(), details)).collect();
+            SchedulerEvent::OfferDetails(offers) => {
+                self.offer_details = offers.into_iter().map(|details| (details.offer.clone(), details)).collect();
             }
             SchedulerEvent::Offers(offers) => self.on_offers(&offers),
             SchedulerEvent::Rescinded(offers) => {
@@ -313,11 +313,11 @@ impl Batch {
             SchedulerEvent::AgentNotices(notices) => {
                 self.note_hostnames(&notices);
                 if notices.notices.iter().any(|notice| notice.drain.is_some()) {
-                    self.holds_from = self.now.monotonic + HOLD_PAUSE;
+                    self.hold_offers_from = self.now.monotonic + HOLD_PAUSE;
                 }
                 // Refused offers may suit a waiting job now, or the reservation has to move.
                 if self.view.maintenance.note(notices) {
-                    self.has_changes = true;
+                    self.needs_revive = true;
                     self.demands.invalidate();
                 }
             }
@@ -343,7 +343,7 @@ impl Batch {
             sizes: Sizes::new(config.store_bytes),
             shared: SharedParts::default(),
             config,
-            last: JobId(0),
+            last_job_id: JobId(0),
             queue: Queue::default(),
             charges: Default::default(),
             dependencies: DependencyTracker::default(),
@@ -354,25 +354,25 @@ impl Batch {
             demands: Demands::default(),
             competition: Competition::default(),
             aging: Aging::default(),
-            known: BTreeMap::new(),
-            idle: BTreeMap::new(),
+            known_agents: BTreeMap::new(),
+            idle_agents: BTreeMap::new(),
             hostnames: BTreeMap::new(),
             end_times: EndTimes::default(),
             preemptions: crate::scheduler::preemption::Preemptions::default(),
             retries_recorded: BTreeMap::new(),
             time_warnings: crate::mail::TimeWarnings::default(),
-            check: Check::default(),
+            restore_check: Check::default(),
             submissions: BTreeMap::new(),
             outbox: Outbox::default(),
             now,
-            asking: None,
-            has_changes: false,
-            refused: false,
+            wants_offers: None,
+            needs_revive: false,
+            has_declined_offers: false,
             holds_offers: false,
-            holds_from: Monotonic::default(),
+            hold_offers_from: Monotonic::default(),
             pacing: OfferPacing::default(),
-            reconciled: now.monotonic,
-            forgot: now.monotonic,
+            last_reconcile: now.monotonic,
+            last_forget: now.monotonic,
         }
     }
 
@@ -396,11 +396,11 @@ impl Batch {
         self.note_first_waiting();
         self.age_jobs();
         self.preempt_on_tick();
-        if self.now.monotonic >= self.forgot + FORGET_EVERY {
-            self.forgot = self.now.monotonic;
+        if self.now.monotonic >= self.last_forget + FORGET_EVERY {
+            self.last_forget = self.now.monotonic;
             self.forget_old();
         }
-        if self.view.subscribed && self.now.monotonic >= self.reconciled + self.config.reconcile_every {
+        if self.view.subscribed && self.now.monotonic >= self.last_reconcile + self.config.reconcile_every {
             self.reconcile();
         }
     }
@@ -411,14 +411,14 @@ impl Batch {
         if !self.view.subscribed {
             return;
         }
-        let wants = !self.queue.is_empty();
-        if wants && (self.asking != Some(true) || (self.has_changes && self.refused)) {
+        let has_waiting_jobs = !self.queue.is_empty();
+        if has_waiting_jobs && (self.wants_offers != Some(true) || (self.needs_revive && self.has_declined_offers)) {
             self.outbox.push(Body::Revive);
-            self.refused = false;
-        } else if !wants && self.asking != Some(false) {
+            self.has_declined_offers = false;
+        } else if !has_waiting_jobs && self.wants_offers != Some(false) {
             self.outbox.push(Body::Suppress);
         }
-        self.asking = Some(wants);
-        self.has_changes = false;
+        self.wants_offers = Some(has_waiting_jobs);
+        self.needs_revive = false;
     }
 }

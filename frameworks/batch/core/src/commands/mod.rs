@@ -57,7 +57,7 @@ impl Batch {
                 Ok(Answer::Submitted(self.add_job(user, caller.submitter(&self.view), spec)))
             }
             Command::Test { user, spec } => {
-                self.checked_spec(&user, *spec).map(|_| Answer::Submitted(JobId(self.last.0 + 1)))
+                self.checked_spec(&user, *spec).map(|_| Answer::Submitted(JobId(self.last_job_id.0 + 1)))
             }
             Command::Cancel { job, elements } => self.cancel(caller, job, elements),
             Command::Hold(number) => self.hold(caller, number, None, HoldChange::Hold),
@@ -123,7 +123,7 @@ impl Batch {
     /// A dependency with the number of an element replaced by its job and index.
     fn checked(&self, dependency: Dependency, is_array: bool) -> Result<Dependency, Refused> {
         let missing = |hint: &str| invalid("dependency", format!("there is no job {}{hint}", dependency.target()));
-        if dependency.job > self.last {
+        if dependency.job > self.last_job_id {
             return Err(missing(" yet; jobs can only depend on earlier ones, to prevent cycles"));
         }
         let found =

@@ -141,7 +141,7 @@ impl Batch {
 
     /// The agents that the master has listed or offered.
     fn all_agents(&self) -> impl Iterator<Item = (&AgentId, &AgentInfo)> {
-        let offered = self.known.iter().filter(|(id, _)| !self.demands.agents.contains_key(*id));
+        let offered = self.known_agents.iter().filter(|(id, _)| !self.demands.agents.contains_key(*id));
         self.demands.agents.iter().map(|(id, one)| (id, &one.info)).chain(offered).map(|(id, info)| (id, &**info))
     }
 }

@@ -27,7 +27,7 @@ impl Batch {
             let places = claim
                 .agents
                 .iter()
-                .filter_map(|(id, tasks)| Some(Place { id, info: self.known.get(id)?, tasks: *tasks }));
+                .filter_map(|(id, tasks)| Some(Place { id, info: self.known_agents.get(id)?, tasks: *tasks }));
             let Some(mut demand) = at_places(&job.spec_of(claim.element.index), &places.collect::<Vec<_>>()) else {
                 continue;
             };

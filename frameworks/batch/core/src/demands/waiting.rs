@@ -97,7 +97,7 @@ impl Batch {
     /// Compares the most outdated entries with the agents.
     fn refresh_entries(&mut self, turns: &[Turn]) {
         let now = self.now.monotonic;
-        let agents = self.demands.agents.len().max(self.known.len());
+        let agents = self.demands.agents.len().max(self.known_agents.len());
         let expires =
             |turn: &Turn| self.demands.waiting.get(&(turn.id, Arc::clone(&turn.shape))).map(|entry| entry.expires);
         let mut due: Vec<&Turn> = turns.iter().filter(|turn| expires(turn) <= Some(now)).collect();

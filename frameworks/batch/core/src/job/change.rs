@@ -30,12 +30,12 @@ impl Batch {
         self.notify(id, &element);
         self.outbox.put(&Key::Element(id), crate::store::element(&element));
         self.dependencies.touch_element(id);
-        self.show_element(id, element);
+        self.update_element_in_view(id, element);
     }
 
     /// Replaces an element in the view without storing it. Use this for facts that a new leader learns again from the
     /// tasks.
-    pub(crate) fn show_element(&mut self, id: ElementId, element: Element) {
+    pub(crate) fn update_element_in_view(&mut self, id: ElementId, element: Element) {
         if let Some(job) = self.view.job_mut(id.job) {
             self.end_times.replace(id, &job.spec, job.elements.get(&id.index).map(Arc::as_ref), &element);
             job.put(id.index, element);

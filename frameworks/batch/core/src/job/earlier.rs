@@ -66,7 +66,7 @@ impl Batch {
                 let id = ElementId { job: job.id, index: *index };
                 let element = Element { earlier, ..(**before).clone() };
                 self.outbox.put(&Key::Element(id), crate::store::element(&element));
-                self.show_element(id, element);
+                self.update_element_in_view(id, element);
             }
         }
     }

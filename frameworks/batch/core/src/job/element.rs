@@ -85,7 +85,7 @@ pub struct Rank {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub launch_host: Option<String>,
     /// The number of the job's tasks that this task stands for. It is more than one if this task starts the others.
-    #[serde(default = "one", skip_serializing_if = "is_one")]
+    #[serde(default = "default_slots", skip_serializing_if = "is_one")]
     pub slots: u32,
     /// The port on which the task accepts steps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -121,7 +121,7 @@ const fn is_zero(count: &u32) -> bool {
     *count == 0
 }
 
-const fn one() -> u32 {
+const fn default_slots() -> u32 {
     1
 }
 

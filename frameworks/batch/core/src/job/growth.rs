@@ -90,9 +90,10 @@ impl Batch {
     pub(crate) fn note_idle_agents(&mut self) {
         let running = self.attempts.keys().filter_map(|id| self.job(id.job));
         let oldest = running.filter(|job| job.spec.retry_mem.is_some()).map(|job| job.submitted_ms).min();
-        let Some(oldest) = oldest else { return self.idle.clear() };
-        self.idle.retain(|_, (known_ms, _)| *known_ms >= oldest);
-        self.idle.extend(self.known.iter().map(|(agent, info)| (agent.clone(), (self.now.wall.0, Arc::clone(info)))));
+        let Some(oldest) = oldest else { return self.idle_agents.clear() };
+        self.idle_agents.retain(|_, (known_ms, _)| *known_ms >= oldest);
+        self.idle_agents
+            .extend(self.known_agents.iter().map(|(agent, info)| (agent.clone(), (self.now.wall.0, Arc::clone(info)))));
     }
 
     /// The memory of the next attempt. The largest suitable agent and the limits bound it, because the job would
@@ -107,8 +108,12 @@ impl Batch {
             Some(Memory::Share) => (u64::from(fullest.mem) / tasks, tasks),
             Some(Memory::PerTask) | None => (spec.mem.ceil() as u64, tasks),
         };
-        let idle = self.idle.iter().filter(|(agent, _)| !self.known.contains_key(*agent)).map(|(_, (_, info))| info);
-        let suitable = self.known.values().chain(idle).filter(|agent| {
+        let idle = self
+            .idle_agents
+            .iter()
+            .filter(|(agent, _)| !self.known_agents.contains_key(*agent))
+            .map(|(_, (_, info))| info);
+        let suitable = self.known_agents.values().chain(idle).filter(|agent| {
             let is_inside =
                 spec.partition().is_none() || spec.partitions().any(|name| self.view.in_partition(name, agent));
             is_inside
@@ -117,9 +122,9 @@ impl Batch {
         });
         let mut sizes: Vec<u64> =
             suitable.map(|agent| agent.resources.scalar(&ResourceName::Mem).milli() / 1000).collect();
-        sizes.sort_unstable_by(|one, other| other.cmp(one));
+        sizes.sort_unstable_by(|left, right| right.cmp(left));
         // A job on several agents needs that much on each.
-        let agents = element.ranks.chunk_by(|one, next| one.agent == next.agent).count();
+        let agents = element.ranks.chunk_by(|rank, next| rank.agent == next.agent).count();
         let most = sizes.get(agents - 1).filter(|size| **size > 0).map_or(u32::MAX.into(), |size| size / sharing);
         let is_per_node = spec.slurm.as_ref().is_some_and(|slurm| matches!(slurm.memory, Memory::PerNode(_)));
         let parts = if is_per_node { agents as u64 } else { spec.tasks().max(1).into() };

@@ -220,17 +220,24 @@ impl Job {
 
     /// Replaces an element's part of `requested`. A successor requests nothing until it starts.
     fn count_requests(&mut self, index: u32, element: &Element) {
-        let sum = |element: &Element| {
-            let ranks = element.ranks.iter().filter(|_| element.is_active() && !element.waits_on_agent());
-            ranks.map(|rank| self.requested_by(rank)).fold([0_u64; 2], |[cpus, memory], one| {
-                [cpus.wrapping_add(one.cpus_milli), memory.wrapping_add(one.memory_bytes)]
-            })
-        };
-        let before = self.elements.get(&index).map_or([0; 2], |before| sum(before));
-        let after = sum(element);
+        let before = self.elements.get(&index).map(|before| self.requested_by_element(before)).unwrap_or_default();
+        let after = self.requested_by_element(element);
         let Requested { cpus_milli, memory_bytes } = &mut self.requested;
-        *cpus_milli = cpus_milli.wrapping_sub(before[0]).wrapping_add(after[0]);
-        *memory_bytes = memory_bytes.wrapping_sub(before[1]).wrapping_add(after[1]);
+        *cpus_milli = cpus_milli.wrapping_sub(before.cpus_milli).wrapping_add(after.cpus_milli);
+        *memory_bytes = memory_bytes.wrapping_sub(before.memory_bytes).wrapping_add(after.memory_bytes);
+    }
+
+    fn requested_by_element(&self, element: &Element) -> Requested {
+        let mut sum = Requested::default();
+        if !element.is_active() || element.waits_on_agent() {
+            return sum;
+        }
+        for rank in &element.ranks {
+            let requested = self.requested_by(rank);
+            sum.cpus_milli = sum.cpus_milli.wrapping_add(requested.cpus_milli);
+            sum.memory_bytes = sum.memory_bytes.wrapping_add(requested.memory_bytes);
+        }
+        sum
     }
 
     /// The resources that one task has requested. Both the rank and the spec are needed, because the rank only has

@@ -102,7 +102,7 @@ impl Batch {
             }
         }
         // The first waiting job may have had its reservation there.
-        self.has_changes = true;
+        self.needs_revive = true;
     }
 
     /// Notes which of those agents still have jobs, and ends the jobs on those that are down. Every tick does this, so

@@ -39,7 +39,7 @@ impl Batch {
             element.ranks.get(id.rank as usize).map(|rank| (rank.agent.clone(), rank.host.clone()))
         });
         of_attempt.or_else(|| {
-            let (agent, info) = self.known.get_key_value(status.agent.as_ref()?)?;
+            let (agent, info) = self.known_agents.get_key_value(status.agent.as_ref()?)?;
             Some((agent.to_string(), info.hostname.clone()))
         })
     }

@@ -111,8 +111,8 @@ impl Batch {
             return false;
         };
         let needs = Needs::of(spec);
-        let idle = self.idle.iter().map(|(id, (_, info))| (id, info));
-        let usable = self.known.iter().chain(idle).filter(|(id, info)| {
+        let idle = self.idle_agents.iter().map(|(id, (_, info))| (id, info));
+        let usable = self.known_agents.iter().chain(idle).filter(|(id, info)| {
             **id != agent
                 && self.view.is_in_service(&info.hostname)
                 && self.view.may_use(spec, spec.partition(), id, info, self.now.wall.0)
@@ -136,7 +136,7 @@ impl Batch {
                 at_ms: self.now.wall.0,
             });
         }
-        self.has_changes = true;
+        self.needs_revive = true;
         self.demands.invalidate();
         tries_again
     }
@@ -146,7 +146,7 @@ impl Batch {
         let now_ms = self.now.wall.0;
         self.view.start_failures.retain(|failure| now_ms < failure.at_ms + AVOID_MS);
         if self.view.start_failures.len() < before {
-            self.has_changes = true;
+            self.needs_revive = true;
             self.demands.invalidate();
         }
     }

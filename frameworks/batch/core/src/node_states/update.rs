@@ -73,8 +73,8 @@ impl Batch {
             self.outbox.remove(&Key::Node(host.to_owned()));
             self.demands.invalidate();
             // An earlier leader may have declined its offers.
-            self.has_changes = true;
-            self.refused = true;
+            self.needs_revive = true;
+            self.has_declined_offers = true;
         }
     }
 }

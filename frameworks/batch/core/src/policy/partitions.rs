@@ -63,7 +63,7 @@ impl Batch {
     pub(crate) fn note_partitions(&mut self, agent: &AgentInfo) {
         let known = &self.view.agent_partitions;
         if lists(agent).any(|list| items(&list).any(|name| !known.names.contains(name))) {
-            let is_mixed = known.is_mixed || self.known.values().any(|other| lists(other).next().is_none());
+            let is_mixed = known.is_mixed || self.known_agents.values().any(|other| lists(other).next().is_none());
             self.set_agent_partitions(AgentPartitions { names: &known.names | &partitions_named_by(agent), is_mixed });
         } else if !known.is_mixed && !known.names.is_empty() && lists(agent).next().is_none() {
             self.set_agent_partitions(AgentPartitions { names: known.names.clone(), is_mixed: true });

@@ -77,8 +77,9 @@ impl Batch {
         self.promote_passed_jobs();
         for (partition, jobs) in self.wide_jobs() {
             let slot = self.aging.partitions.entry(partition).or_default();
-            let fits =
-                |id: &&JobId| self.view.jobs.get(*id).is_some_and(|job| could_fit(&Needs::of(&job.spec), &self.known));
+            let fits = |id: &&JobId| {
+                self.view.jobs.get(*id).is_some_and(|job| could_fit(&Needs::of(&job.spec), &self.known_agents))
+            };
             let tried: Vec<JobId> = jobs.into_iter().filter(|job| Some(*job) > slot.skipped).take(TRIED_MAX).collect();
             match tried.iter().find(fits) {
                 Some(job) => slot.job = Some((*job, Stage::Waiting)),
@@ -96,7 +97,7 @@ impl Batch {
             match stage {
                 Stage::Passed(since) if now >= slot.paused_until.max(since + PASSING) => {
                     slot.job = Some((job, Stage::Promoted(now)));
-                    self.has_changes = true;
+                    self.needs_revive = true;
                 }
                 Stage::Promoted(since) if now >= since + PASSING && !collects_room => {
                     slot.job = None;

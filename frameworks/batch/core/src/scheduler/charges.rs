@@ -35,7 +35,9 @@ impl View {
         let mut counts = self.counts.without_jobs();
         for job in self.unended().filter(|job| job.tally.active > 0) {
             let running = job.elements.values().filter(|element| element.is_active() && !element.waits_on_agent());
-            running.for_each(|element| counts.add(&needs_of_element(policy, job, element)));
+            for element in running {
+                counts.add(&needs_of_element(&policy, job, element));
+            }
         }
         Self { policy, counts, ..self.clone() }
     }
@@ -68,9 +70,9 @@ impl Batch {
         for Need { counter, .. } in &needs {
             // The next round decides anew who is first.
             self.view.counts.claims.remove(counter);
-            self.has_changes |= self.queue.release(counter);
+            self.needs_revive |= self.queue.release(counter);
         }
-        self.has_changes |= !self.view.counts.oversized.is_empty();
+        self.needs_revive |= !self.view.counts.oversized.is_empty();
     }
 
     /// Follows a change in the number of a job's waiting elements.
@@ -110,7 +112,7 @@ impl Batch {
         self.view.reserved.clear();
         self.demands.invalidate();
         self.view.unended.iter().for_each(|id| self.dependencies.touch(*id));
-        self.has_changes = true;
+        self.needs_revive = true;
     }
 
     /// Refuses a new job for which a limit on waiting jobs has no room.
@@ -158,7 +160,7 @@ impl Batch {
         for counter in self.charges.claims.remove(&job).into_iter().flatten().filter(|one| !kept.contains(one)) {
             if self.view.counts.claims.get(&counter).is_some_and(|claim| claim.job == job) {
                 self.view.counts.claims.remove(&counter);
-                self.has_changes |= self.queue.release(&counter);
+                self.needs_revive |= self.queue.release(&counter);
             }
         }
         if !kept.is_empty() {

@@ -126,7 +126,7 @@ impl Batch {
     }
 
     fn end_time(&self, at_ms: u64, agent: AgentId, spec: &Spec, slots: u32) -> EndTime {
-        let info = self.known.get(&agent).cloned().unwrap_or_default();
+        let info = self.known_agents.get(&agent).cloned().unwrap_or_default();
         let mut amounts = Needs::of(spec).amounts_on(&info, slots);
         if spec.exclusive {
             info.resources.quantities().iter().for_each(|(name, total)| amounts.set(name, *total));

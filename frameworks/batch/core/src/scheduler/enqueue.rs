@@ -77,7 +77,7 @@ impl Batch {
         for changed in self.queue.insert(id, spec, shape, groups) {
             let first = self.queue.next(changed, JobId(0)).map(|(group, job, _)| (Arc::clone(group), job));
             if first.is_some_and(|(group, job)| !self.hold_if_limited(changed, &group, job)) {
-                self.has_changes = true;
+                self.needs_revive = true;
             }
         }
     }

@@ -36,7 +36,7 @@ impl Batch {
         let of_rest = taken.map(|taken| Offer { agent_info: rest_of_agent(&offer.agent_info, taken), ..offer.clone() });
         let offer = of_rest.as_ref().unwrap_or(offer);
         // Together with a new agent there may be room for what did not fit on the others.
-        self.has_changes |= self.known.insert(offer.agent.clone(), Arc::clone(&offer.agent_info)).is_none();
+        self.needs_revive |= self.known_agents.insert(offer.agent.clone(), Arc::clone(&offer.agent_info)).is_none();
         self.compare_with_declined(offer);
         self.view.maintenance.offered(offer);
         let conditions = self.offer_details.get(&offer.id).map(|details| details.conditions.clone());

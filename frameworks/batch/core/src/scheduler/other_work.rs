@@ -78,7 +78,7 @@ impl Batch {
         let counts = &mut self.view.counts;
         let before = std::mem::replace(&mut counts.other_counts, Arc::new(counts.other_work.counts(&self.view.policy)));
         for (counter, _) in before.iter().filter(|(counter, amount)| counts.of_other_work(counter) < **amount) {
-            self.has_changes |= self.queue.release(counter) || !counts.oversized.is_empty();
+            self.needs_revive |= self.queue.release(counter) || !counts.oversized.is_empty();
         }
     }
 
@@ -100,7 +100,7 @@ impl Batch {
         let billed_ms = self.view.other_work_billed_ms;
         for period in periods.iter().filter(|period| period.end_ms > billed_ms) {
             for (owner, used) in period.used.iter().filter(|(owner, _)| is_name(owner)) {
-                self.charge(&key_of_other_work(policy, owner), cost(*used));
+                self.charge(&key_of_other_work(&policy, owner), cost(*used));
             }
             self.view.other_work_billed_ms = period.end_ms;
             self.outbox.put(&Key::OtherWork, period.end_ms.to_string().into_bytes());

@@ -121,7 +121,7 @@ impl Batch {
                 true
             });
         }
-        self.has_changes |= !waiting.is_subset(&self.preemptions.waiting);
+        self.needs_revive |= !waiting.is_subset(&self.preemptions.waiting);
         self.preemptions.waiting = waiting;
         self.claim_rooms(rooms);
     }
@@ -168,8 +168,8 @@ impl Batch {
         self.preemptions.leftovers.remove(agent);
         self.nodes.remove_declined(agent);
         self.end_times.offered(agent);
-        self.has_changes = true;
-        self.refused = true;
+        self.needs_revive = true;
+        self.has_declined_offers = true;
     }
 
     /// The tasks of these and of earlier victims on the claimed agents.

@@ -81,7 +81,7 @@ struct Search<'a, 'spec> {
 
 impl Plan {
     pub(super) fn new(batch: &Batch) -> Self {
-        let in_service = batch.known.iter().filter(|(_, info)| batch.view.is_in_service(&info.hostname));
+        let in_service = batch.known_agents.iter().filter(|(_, info)| batch.view.is_in_service(&info.hostname));
         let planned = |(id, info): (&AgentId, &Arc<AgentInfo>)| {
             let mut free = batch.preemptions.leftovers.get(id).map(|(_, left)| left.clone()).unwrap_or_default();
             batch.end_times.freed(id).into_iter().for_each(|freed| free.join(freed));

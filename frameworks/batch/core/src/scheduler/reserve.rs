@@ -50,7 +50,7 @@ impl Batch {
             {
                 return self.view.maintenance.closed(spec, start_ms);
             }
-            let agents = self.known.iter().filter(|(agent, info)| {
+            let agents = self.known_agents.iter().filter(|(agent, info)| {
                 !self.view.is_in_service(&info.hostname)
                     || !self.view.may_use(spec, partition, agent, info, start_ms)
                     || others.iter().any(|other| other.reservation.needs(agent))
@@ -62,10 +62,10 @@ impl Batch {
         closed.extend(nodes.iter().filter(|node| node.deadline_ms.is_some()).map(|node| node.agent.clone()));
         for _ in 0..RESERVATIONS_TRIED {
             let found = if closed.is_empty() {
-                Reservation::find(needs, nodes, &self.known, self.end_times())
+                Reservation::find(needs, nodes, &self.known_agents, self.end_times())
             } else {
                 let nodes: Vec<Node> = nodes.iter().filter(|node| !closed.contains(&node.agent)).cloned().collect();
-                let mut known = self.known.clone();
+                let mut known = self.known_agents.clone();
                 known.retain(|agent, _| !closed.contains(agent));
                 let coming = self.end_times().filter(|end_time| !closed.contains(&end_time.agent));
                 Reservation::find(needs, &nodes, &known, coming)

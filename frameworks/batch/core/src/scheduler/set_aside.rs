@@ -25,7 +25,7 @@ impl Batch {
     pub(crate) fn decline(&mut self, offers: Vec<OfferId>, refuse: Duration) {
         if !offers.is_empty() {
             self.outbox.push(Body::Decline(offers, refuse));
-            self.refused = true;
+            self.has_declined_offers = true;
         }
     }
 
@@ -35,8 +35,8 @@ impl Batch {
             if node.is_awaited && !declined.is_revived {
                 declined.is_revived = true;
                 declined.expires = now + 2 * ROUND_TRIP;
-                self.has_changes = true;
-                self.refused = true;
+                self.needs_revive = true;
+                self.has_declined_offers = true;
             }
         } else if !self.may_hold(&node) {
             self.decline(std::mem::take(&mut node.offers), REFUSE_NEEDED);
@@ -50,7 +50,7 @@ impl Batch {
 
     fn may_hold(&self, node: &Node) -> bool {
         match self.holds_offers {
-            true => (self.holds_from..node.since + HOLD).contains(&self.now.monotonic),
+            true => (self.hold_offers_from..node.since + HOLD).contains(&self.now.monotonic),
             false => node.is_awaited && self.now.monotonic < node.since + ROUND_TRIP,
         }
     }

@@ -29,10 +29,10 @@ impl Batch {
 
     /// A job is there from now on.
     pub(crate) fn add_job(&mut self, user: String, submitter: Option<String>, spec: Spec) -> JobId {
-        let id = JobId(self.last.0 + 1);
+        let id = JobId(self.last_job_id.0 + 1);
         let job = Job { submitter, ..Job::new(id, user, self.now.wall.0, spec) };
-        self.last = job.last_number();
-        self.outbox.put(&Key::Last, self.last.to_string().into_bytes());
+        self.last_job_id = job.last_number();
+        self.outbox.put(&Key::Last, self.last_job_id.to_string().into_bytes());
         if let Some(begin) = job.spec.begin_ms {
             self.queue.wake_at(begin, ElementId { job: id, index: 0 });
         }

@@ -74,6 +74,6 @@ impl Batch {
         if !element.is_active() {
             self.outbox.put(&Key::Element(id), store::element(&element));
         }
-        self.show_element(id, element);
+        self.update_element_in_view(id, element);
     }
 }

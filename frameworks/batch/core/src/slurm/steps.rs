@@ -26,7 +26,7 @@ impl Batch {
         let element = element.ok_or_else(|| Refused::Forbidden(format!("job {number} does not run with this key")))?;
         let mut element = element.clone();
         merge(&mut element.steps, steps);
-        self.show_element(id, element);
+        self.update_element_in_view(id, element);
         if let Some((failure, attempt)) = failure.zip(self.attempts.get_mut(&id)) {
             attempt.sent_failure = Some(ScriptFailure::new(&failure, unstarted));
         }

@@ -155,7 +155,7 @@ impl Batch {
     ) -> Result<Answer, Refused> {
         let EndedJobs { mut jobs, users } = ended;
         // After a restore, a later job may get the number of a lost one.
-        jobs.retain(|job| self.job(job.id).is_none() && job.last_number() <= self.last);
+        jobs.retain(|job| self.job(job.id).is_none() && job.last_number() <= self.last_job_id);
         jobs.iter().for_each(|job| self.show_job(Arc::clone(job)));
         self.view.users.add_missing(users);
         let answer = self.command_of(caller, command);

@@ -73,7 +73,7 @@ impl Batch {
         batch.on_policy_change();
         batch.propagate_changes();
         batch.stop_sharing_if_possible();
-        batch.check.last_recovered = Some(batch.last);
+        batch.restore_check.last_recovered = Some(batch.last_job_id);
         if is_restored {
             batch.outbox.remove(&Key::Restored);
             batch.hold_queue();
@@ -113,7 +113,7 @@ impl Batch {
             Key::Framework => {
                 self.view.framework = Some(FrameworkId::new(text()?)?);
             }
-            Key::Last => self.last = text()?.parse()?,
+            Key::Last => self.last_job_id = text()?.parse()?,
             Key::OtherWork => self.view.other_work_billed_ms = text()?.parse()?,
             Key::Restored => {}
             Key::AgentPartitions => {
@@ -149,7 +149,7 @@ impl Batch {
         }
         let awaited_end = element.end.as_ref().filter(|_| element.awaits_steps && element.phase == Phase::Over);
         let awaited_ms = awaited_end.map(|end| end.at_ms);
-        self.show_element(id, element);
+        self.update_element_in_view(id, element);
         if let Some(end_ms) = awaited_ms {
             self.want_step_file(id, end_ms);
         }

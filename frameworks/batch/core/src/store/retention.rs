@@ -43,7 +43,7 @@ impl Batch {
             .filter_map(|id| self.view.jobs.get(&id.job)?.elements.get(&id.index))
             .flat_map(|element| element.ranks.iter().map(|rank| rank.agent.as_str()))
             .collect();
-        self.known.retain(|agent, _| runs.contains(agent.as_str()) || self.nodes.has(agent));
+        self.known_agents.retain(|agent, _| runs.contains(agent.as_str()) || self.nodes.has(agent));
         for user in self.view.shares.forget_decayed(self.now.wall.0) {
             self.outbox.remove(&Key::Usage(user));
         }

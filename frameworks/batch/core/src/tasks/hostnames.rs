@@ -9,17 +9,17 @@ impl Batch {
     /// Notes the agents' descriptions. Jobs follow at the next tick, because every agent is described after an election.
     pub(crate) fn note_hostnames(&mut self, all: &AgentNotices) {
         // A new leader gets no offers of agents that its jobs fill.
-        let mut unknown = all.notices.iter().filter(|notice| !self.known.contains_key(&notice.agent)).peekable();
+        let mut unknown = all.notices.iter().filter(|notice| !self.known_agents.contains_key(&notice.agent)).peekable();
         let used = if unknown.peek().is_some() { self.end_times.agents() } else { std::collections::BTreeSet::new() };
         let used = unknown.filter(|notice| used.contains(&notice.agent));
         let used: Vec<_> = used.map(|notice| (notice.agent.clone(), Arc::clone(&notice.agent_info))).collect();
-        self.known.extend(used);
+        self.known_agents.extend(used);
         for notice in &all.notices {
             self.hostnames.insert(notice.agent.to_string(), notice.agent_info.hostname.clone());
-            if let Some(known) = self.known.get_mut(&notice.agent) {
+            if let Some(known) = self.known_agents.get_mut(&notice.agent) {
                 *known = Arc::clone(&notice.agent_info);
             } else {
-                self.idle.insert(notice.agent.clone(), (self.now.wall.0, Arc::clone(&notice.agent_info)));
+                self.idle_agents.insert(notice.agent.clone(), (self.now.wall.0, Arc::clone(&notice.agent_info)));
             }
         }
     }

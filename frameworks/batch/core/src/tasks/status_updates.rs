@@ -32,7 +32,7 @@ impl Batch {
             self.nodes.take();
             self.view.restore.note_subscription();
             // A new subscription asks for offers, unless the session has repeated an earlier suppression.
-            self.asking = (self.asking != Some(false)).then_some(true);
+            self.wants_offers = (self.wants_offers != Some(false)).then_some(true);
             self.reconcile();
             // About everything that runs too: what was given up and came back meanwhile is killed.
             self.outbox.push(Body::Reconcile(Vec::new()));
@@ -41,7 +41,7 @@ impl Batch {
 
     /// Asks about all known tasks.
     pub(crate) fn reconcile(&mut self) {
-        self.reconciled = self.now.monotonic;
+        self.last_reconcile = self.now.monotonic;
         let queries: Vec<Query> = self.attempts.keys().flat_map(|id| self.queries(*id)).collect();
         if !queries.is_empty() {
             self.outbox.push(Body::Reconcile(queries));
@@ -169,7 +169,7 @@ impl Batch {
             }
             self.record_start(id.element, &element);
             let running_ms = Some(self.time_of(&element, status));
-            self.show_element(id.element, Element { running_ms, ..element });
+            self.update_element_in_view(id.element, Element { running_ms, ..element });
         }
         if is_found {
             self.want_step_file(id.element, 0);

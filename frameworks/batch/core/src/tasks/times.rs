@@ -21,7 +21,7 @@ impl Batch {
         if offset_ms != 0 {
             let mut element = element.clone();
             element.ranks[id.rank as usize].clock_offset_ms.get_or_insert(offset_ms);
-            self.show_element(id.element, element);
+            self.update_element_in_view(id.element, element);
             self.store_start_later(id.element);
         }
     }

@@ -39,7 +39,7 @@ impl Batch {
         for node in nodes.into_iter().flatten().filter(|node| !node.offers.is_empty() || node.declined.is_some()) {
             if !node.launched.is_empty() {
                 self.outbox.push(Body::Accept { acceptances: vec![accept(node)], all_or_nothing: false });
-                self.refused = true;
+                self.has_declined_offers = true;
             } else if is_needed(&node) {
                 self.set_aside(node);
             } else {

@@ -40,7 +40,7 @@ impl Batch {
 
     /// The job of an element, unless it was submitted in this term: then its number may have been used twice.
     pub(super) fn backed_up_job(&self, id: ElementId) -> Option<&Arc<Job>> {
-        self.job(id.job).filter(|job| Some(job.id) <= self.check.last_recovered && job.has(id.index))
+        self.job(id.job).filter(|job| Some(job.id) <= self.restore_check.last_recovered && job.has(id.index))
     }
 
     /// Makes these tasks the element's current attempt. Returns false if the element has ended, or tasks are missing.

@@ -157,22 +157,22 @@ impl Restore {
 impl Batch {
     pub(crate) fn recover_restore(&mut self, record: Record) {
         self.view.restore.record = Arc::new(record);
-        self.check.stored = Arc::clone(&self.view.restore.record);
+        self.restore_check.stored = Arc::clone(&self.view.restore.record);
     }
 
     /// Stores the record if it has changed.
     pub(crate) fn store_restore(&mut self) {
         let record = &self.view.restore.record;
-        if !Arc::ptr_eq(record, &self.check.stored) {
+        if !Arc::ptr_eq(record, &self.restore_check.stored) {
             self.outbox.put(&Key::Restore, store::json(&**record));
-            self.check.stored = Arc::clone(record);
+            self.restore_check.stored = Arc::clone(record);
         }
     }
 
     pub(crate) fn on_restore_check(&mut self, check: RestoreCheck) {
         match check {
             RestoreCheck::Begin => {
-                self.check.began = Some(self.now.wall);
+                self.restore_check.began = Some(self.now.wall);
                 self.set_checking(self.view.framework.is_some());
             }
             RestoreCheck::Evidence(evidence) => self.on_evidence(evidence),
@@ -182,25 +182,26 @@ impl Batch {
     fn on_evidence(&mut self, Evidence { mut tasks, last_job, registry_restored }: Evidence) {
         if let Some(at) = registry_restored.filter(|at| at.0 > self.view.restore.record.registry_restored_ms) {
             // Only a leader that was there before the restore knows that its own state is current.
-            let is_known = self.check.has_evidence || self.check.was_released || self.view.restore.is_held();
+            let is_known =
+                self.restore_check.has_evidence || self.restore_check.was_released || self.view.restore.is_held();
             if self.view.restore.is_checking && !is_known {
                 self.hold_queue();
             }
             self.record_mut().registry_restored_ms = at.0;
         }
-        if let Some(job) = last_job.filter(|job| *job > self.last) {
+        if let Some(job) = last_job.filter(|job| *job > self.last_job_id) {
             self.skip_past(job, 0);
         }
         for task in &mut tasks {
-            if let Some(last) = self.check.ended.remove(&task.status.task)
+            if let Some(last) = self.restore_check.ended.remove(&task.status.task)
                 && !task.status.state.is_terminal()
             {
                 task.status = TaskStatus { agent: task.status.agent.take(), ..last };
             }
         }
         self.compare(tasks);
-        self.check.has_evidence = true;
-        for status in std::mem::take(&mut self.check.absent).into_values() {
+        self.restore_check.has_evidence = true;
+        for status in std::mem::take(&mut self.restore_check.absent).into_values() {
             self.end_absent(&status);
         }
         self.set_checking(false);
@@ -212,7 +213,7 @@ impl Batch {
         if is_absent(status) {
             let is_inherited = self.is_inherited(id);
             if is_inherited {
-                self.check.absent.insert(status.task.clone(), status.clone());
+                self.restore_check.absent.insert(status.task.clone(), status.clone());
                 self.set_checking(true);
             }
             return is_inherited;
@@ -221,10 +222,10 @@ impl Batch {
             return false;
         }
         self.note_missing(id);
-        let may_adopt = self.check.began.is_some() && self.backed_up_job(id.element).is_some();
+        let may_adopt = self.restore_check.began.is_some() && self.backed_up_job(id.element).is_some();
         if may_adopt {
             if status.state.is_terminal() {
-                self.check.ended.insert(status.task.clone(), status.clone());
+                self.restore_check.ended.insert(status.task.clone(), status.clone());
             }
             self.set_checking(true);
         } else {
@@ -235,7 +236,7 @@ impl Batch {
 
     /// Whether this is a current task that an earlier leader has launched, and the shell sends evidence.
     fn is_inherited(&self, id: RankId) -> bool {
-        let began = self.check.began.zip(self.element(id.element));
+        let began = self.restore_check.began.zip(self.element(id.element));
         began.is_some_and(|(began, element)| element.begun_ms < began.0) && self.is_current(id)
     }
 
@@ -244,7 +245,7 @@ impl Batch {
         let job = id.element.job;
         match self.job(job) {
             Some(_) => self.element(id.element).map_or(0, |element| element.attempt) < id.attempt,
-            None => job > self.last || self.view.restore.has_lost(job),
+            None => job > self.last_job_id || self.view.restore.has_lost(job),
         }
     }
 
@@ -262,18 +263,18 @@ impl Batch {
         let is_new = !self.view.restore.is_held();
         if is_new {
             let since_ms = self.now.wall.0;
-            let last = self.last.0;
+            let last = self.last_job_id.0;
             let record = self.record_mut();
             record.hold = Some(Hold { since_ms, ..Hold::default() });
             record.last_kept = last;
             self.mark_all_jobs();
         }
-        if is_new || job > self.last {
-            let known = job.max(self.last).0;
-            self.last = JobId(known.div_ceil(NUMBERS_SKIPPED).saturating_add(1).saturating_mul(NUMBERS_SKIPPED));
-            self.outbox.put(&Key::Last, self.last.to_string().into_bytes());
+        if is_new || job > self.last_job_id {
+            let known = job.max(self.last_job_id).0;
+            self.last_job_id = JobId(known.div_ceil(NUMBERS_SKIPPED).saturating_add(1).saturating_mul(NUMBERS_SKIPPED));
+            self.outbox.put(&Key::Last, self.last_job_id.to_string().into_bytes());
         }
-        let last = self.last.0;
+        let last = self.last_job_id.0;
         let record = self.record_mut();
         record.last_skipped = last;
         if is_new || attempt > record.attempts_skipped {
@@ -288,14 +289,14 @@ impl Batch {
         // A backup may have been taken while the queue was held, and numbers were used after that.
         self.record_mut().hold = None;
         let elements = self.view.unended().flat_map(|job| job.elements.values());
-        self.skip_past(self.last, elements.map(|element| element.attempt).max().unwrap_or(0));
+        self.skip_past(self.last_job_id, elements.map(|element| element.attempt).max().unwrap_or(0));
     }
 
     pub(crate) fn release_queue(&mut self) -> Answer {
         if !self.view.restore.is_held() {
             return Answer::Done(0);
         }
-        self.check.was_released = true;
+        self.restore_check.was_released = true;
         let now_ms = self.now.wall.0;
         let record = self.record_mut();
         record.hold = None;
