@@ -3,7 +3,7 @@
 use crate::leader::driver::Message;
 use framework_durable::Inbox;
 use marathon_lite_core::{reservations::ReservationOutcome, scheduler::Input};
-use proffer_framework::{AgentId, Handle, Refusal, Unanswered};
+use proffer_framework::{AgentId, Handle, Unanswered};
 use proto_types::{ReservationId, ReservationInfo};
 use tracing::{debug, warn};
 
@@ -34,13 +34,14 @@ async fn report(
 ) {
     let outcome = match answer {
         Ok(outcome) => outcome,
-        Err(Unanswered::Refused(Refusal::NotFound(why))) => {
-            warn!(%reservation, why, "the agent of a persistent volume is gone");
-            ReservationOutcome::Gone
-        }
         Err(Unanswered::Refused(refusal)) => {
-            debug!(%reservation, %refusal, "cannot reserve or release an app's persistent volume now");
-            ReservationOutcome::Refused(refusal.to_string())
+            let outcome = ReservationOutcome::from(&refusal);
+            if outcome == ReservationOutcome::Gone {
+                warn!(%reservation, why = %refusal, "the agent of a persistent volume is gone");
+            } else {
+                debug!(%reservation, %refusal, "cannot reserve or release an app's persistent volume now");
+            }
+            outcome
         }
         // The term ends; the next one asks again.
         Err(Unanswered::Lost(_) | Unanswered::Stopped) => return,

@@ -13,6 +13,8 @@ pub enum Refusal {
     Shape(Vec<Detail>),
     /// Every part can be read, but the whole is against a rule: 422.
     Invalid(Vec<Detail>),
+    /// The same, and at least one of the mistakes is a field that the server does not know: 422.
+    UnknownField(Vec<Detail>),
 }
 
 /// The mistakes at one place. Marathon writes the fields in this order, and clients print them unchanged.
@@ -37,7 +39,7 @@ impl Refusal {
     pub const fn status(&self) -> u16 {
         match self {
             Self::Malformed(_) | Self::Empty => 400,
-            Self::Shape(_) | Self::Invalid(_) => 422,
+            Self::Shape(_) | Self::Invalid(_) | Self::UnknownField(_) => 422,
         }
     }
 
@@ -49,7 +51,9 @@ impl Refusal {
                 ErrorBody::explained("Please specify data in JSON format", "No content to map due to end-of-input")
             }
             Self::Shape(details) => ErrorBody::detailed("Invalid JSON", details.clone()),
-            Self::Invalid(details) => ErrorBody::detailed("Object is not valid", details.clone()),
+            Self::Invalid(details) | Self::UnknownField(details) => {
+                ErrorBody::detailed("Object is not valid", details.clone())
+            }
         }
     }
 
@@ -58,7 +62,7 @@ impl Refusal {
     pub fn details(&self) -> &[Detail] {
         match self {
             Self::Malformed(_) | Self::Empty => &[],
-            Self::Shape(details) | Self::Invalid(details) => details,
+            Self::Shape(details) | Self::Invalid(details) | Self::UnknownField(details) => details,
         }
     }
 }
@@ -69,7 +73,7 @@ impl std::fmt::Display for Refusal {
         match self {
             Self::Malformed(error) => return write!(f, "Invalid JSON: {error}"),
             Self::Empty => return f.write_str("the body is empty; send JSON"),
-            Self::Shape(_) | Self::Invalid(_) => {}
+            Self::Shape(_) | Self::Invalid(_) | Self::UnknownField(_) => {}
         }
         for (index, detail) in self.details().iter().enumerate() {
             let separator = if index == 0 { "" } else { "; " };

@@ -2,7 +2,7 @@
 
 use super::{Detail, Refusal};
 use std::{
-    cell::RefCell,
+    cell::{Cell, RefCell},
     collections::{BTreeMap, BTreeSet},
 };
 
@@ -28,6 +28,8 @@ struct Finding {
 pub struct Report {
     shape: RefCell<Findings>,
     rules: RefCell<Findings>,
+    /// Whether one of the broken rules is a field that no reader knows.
+    has_unknown_field: Cell<bool>,
     /// Of each object, by its place: the fields that nobody has asked for. None: they may be there.
     unread: Option<RefCell<BTreeMap<String, BTreeSet<String>>>>,
     /// The place and the name of each field that was asked for. None: they are not recorded.
@@ -90,6 +92,9 @@ impl Report {
 
     /// Takes in what was found wrong with a part, seen from the whole in which it stands at `path`.
     pub fn include(&self, path: &str, refusal: &Refusal) {
+        if matches!(refusal, Refusal::UnknownField(_)) {
+            self.has_unknown_field.set(true);
+        }
         let findings = if matches!(refusal, Refusal::Shape(_)) { &self.shape } else { &self.rules };
         for Detail { path: inner, errors, allowed } in refusal.details() {
             let whole = if inner == "/" { path.to_owned() } else { format!("{path}{inner}") };
@@ -101,12 +106,22 @@ impl Report {
     /// while a part is missing.
     pub fn finish(&self) -> Result<(), Refusal> {
         for (path, keys) in self.unread.iter().flat_map(RefCell::take) {
-            keys.iter().for_each(|key| self.refuse(&format!("{path}/{key}"), "there is no such field"));
+            for key in keys {
+                self.refuse(&format!("{path}/{key}"), "there is no such field");
+                self.has_unknown_field.set(true);
+            }
         }
         if !self.shape.borrow().is_empty() {
             return Err(Refusal::Shape(details(&self.shape.borrow())));
         }
-        if self.rules.borrow().is_empty() { Ok(()) } else { Err(Refusal::Invalid(details(&self.rules.borrow()))) }
+        let broken_rules = details(&self.rules.borrow());
+        if broken_rules.is_empty() {
+            Ok(())
+        } else if self.has_unknown_field.get() {
+            Err(Refusal::UnknownField(broken_rules))
+        } else {
+            Err(Refusal::Invalid(broken_rules))
+        }
     }
 }
 
@@ -143,6 +158,21 @@ fn details(findings: &Findings) -> Vec<Detail> {
 mod tests {
     use super::*;
     use crate::json::Item;
+
+    #[test]
+    fn an_unknown_field_is_told_from_other_mistakes_also_in_a_part() {
+        let report = Report::strict();
+        let body = serde_json::json!({"instance": 2});
+        assert!(Item::body(&body, &report).object().is_some());
+        let unknown = report.finish().unwrap_err();
+        assert!(matches!(unknown, Refusal::UnknownField(_)), "{unknown:?}");
+
+        let whole = Report::strict();
+        whole.refuse("/cpus", "must be more");
+        assert!(matches!(whole.finish(), Err(Refusal::Invalid(_))));
+        whole.include("/pods(0)", &unknown);
+        assert!(matches!(whole.finish(), Err(Refusal::UnknownField(_))));
+    }
 
     #[test]
     fn only_the_first_wrong_places_are_reported() {

@@ -20,7 +20,7 @@ pub use reservation::{Claim, Reservation, Status};
 pub use slots::{Slot, persistent};
 pub use table::Reservations;
 
-use proto_types::resources::Ranges;
+use proto_types::{resources::Ranges, scheduling::Refusal};
 
 /// What came of asking the master.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,8 +29,20 @@ pub enum ReservationOutcome {
     Made,
     /// It is no more: it was given back, or its agent is gone.
     Gone,
-    /// Nothing was changed, for now. Why, for people.
+    /// The master has refused, for the reason in the message.
     Refused(String),
+    /// The master has refused for now, and the same request may succeed later.
+    Busy(String),
+}
+
+impl From<&Refusal> for ReservationOutcome {
+    fn from(refusal: &Refusal) -> Self {
+        match refusal {
+            Refusal::NotFound(_) => Self::Gone,
+            _ if refusal.is_temporary() => Self::Busy(refusal.to_string()),
+            _ => Self::Refused(refusal.to_string()),
+        }
+    }
 }
 
 /// Ports as a resource.

@@ -90,6 +90,8 @@ pub enum Refused {
     NotFound(String),
     /// It is there already: the message says what.
     Conflict(String),
+    /// The state does not allow the request now, but will change by itself.
+    Busy(String),
     /// The request cannot be carried out. The message says why.
     Argument(String),
     /// These deployments are in the way.

@@ -1,4 +1,6 @@
 //! Error responses. Their statuses and bodies are exactly Marathon's, because its clients parse them.
+//!
+//! This file also chooses every refusal code that says more than the status.
 
 use axum::{
     http::{HeaderName, HeaderValue, StatusCode, header},
@@ -11,6 +13,8 @@ use marathon_lite_core::{
     json::{ErrorBody, Refusal},
     scheduler::Refused,
 };
+use proffer_server::refusal::with_code;
+use proto_types::refusal_code::RefusalCode;
 use serde_json::{Value, json};
 
 /// What is said of an app that deployments lock. The words in angle brackets are Marathon's.
@@ -23,6 +27,8 @@ pub(crate) struct Failure {
     pub(crate) status: StatusCode,
     pub(crate) body: ErrorBody,
     headers: Vec<(HeaderName, String)>,
+    /// Without a code, the response gets the general one of its status.
+    code: Option<RefusalCode>,
 }
 
 impl From<RequestError> for Failure {
@@ -35,7 +41,15 @@ impl From<RequestError> for Failure {
 impl Failure {
     /// A status with `{"message": …}`.
     pub(crate) fn new(status: StatusCode, message: impl Into<String>) -> Self {
-        Self { status, body: ErrorBody::new(message), headers: Vec::new() }
+        Self::with_body(status, ErrorBody::new(message))
+    }
+
+    const fn with_body(status: StatusCode, body: ErrorBody) -> Self {
+        Self { status, body, headers: Vec::new(), code: None }
+    }
+
+    fn with_code(self, code: RefusalCode) -> Self {
+        Self { code: Some(code), ..self }
     }
 
     pub(crate) fn message(&self) -> &str {
@@ -44,12 +58,12 @@ impl Failure {
 
     /// Something does not exist. Marathon has an empty list of details in these answers.
     pub(crate) fn not_found(message: impl Into<String>) -> Self {
-        Self { status: StatusCode::NOT_FOUND, body: ErrorBody::detailed(message, Vec::new()), headers: Vec::new() }
+        Self::with_body(StatusCode::NOT_FOUND, ErrorBody::detailed(message, Vec::new()))
     }
 
     /// There is no such address.
     pub(crate) fn no_such_address() -> Self {
-        Self::new(StatusCode::NOT_FOUND, "URI not found")
+        Self::new(StatusCode::NOT_FOUND, "URI not found").with_code(RefusalCode::UnknownRoute)
     }
 
     /// There is no such app.
@@ -93,7 +107,8 @@ impl Failure {
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
         let status = StatusCode::from_u16(refusal.status()).unwrap_or(StatusCode::UNPROCESSABLE_ENTITY);
-        Self { status, body: refusal.body(), headers: Vec::new() }
+        let code = matches!(refusal, Refusal::UnknownField(_)).then_some(RefusalCode::UnknownField);
+        Self { code, ..Self::with_body(status, refusal.body()) }
     }
 }
 
@@ -104,11 +119,11 @@ impl From<Refused> for Failure {
             Refused::NotFound(message) => Self::new(StatusCode::NOT_FOUND, message),
             Refused::Argument(message) => Self::argument(message),
             Refused::Conflict(message) => Self::new(StatusCode::CONFLICT, message),
-            Refused::Locked(deployments) => Self {
-                status: StatusCode::CONFLICT,
-                body: ErrorBody::locked(LOCKED, deployments.iter().map(|id| id.0.as_str())),
-                headers: Vec::new(),
-            },
+            Refused::Busy(message) => Self::new(StatusCode::CONFLICT, message).with_code(RefusalCode::Busy),
+            Refused::Locked(deployments) => {
+                let body = ErrorBody::locked(LOCKED, deployments.iter().map(|id| id.0.as_str()));
+                Self::with_body(StatusCode::CONFLICT, body).with_code(RefusalCode::Locked)
+            }
             Refused::Forbidden(forbidden) => Self::new(StatusCode::FORBIDDEN, forbidden.0),
             Refused::TooManyDeployments(why) => Self::new(
                 StatusCode::FORBIDDEN,
@@ -134,7 +149,10 @@ impl IntoResponse for Failure {
                 response.headers_mut().insert(name, value);
             }
         }
-        response
+        match self.code {
+            Some(code) => with_code(code, response),
+            None => response,
+        }
     }
 }
 

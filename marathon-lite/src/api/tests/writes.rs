@@ -101,6 +101,24 @@ async fn refusals_are_marathons() {
 }
 
 #[tokio::test]
+async fn refusals_that_clients_act_on_have_their_own_code() {
+    let code_header = proto_types::refusal_code::CODE_HEADER;
+    for (refused, status, code) in [
+        (Refused::Locked(vec![DeploymentId("d-1".into())]), 409, "locked"),
+        (Refused::Busy("the agent is away".into()), 409, "busy"),
+        (Refused::Request(Refusal::UnknownField(Vec::new())), 422, "unknown_field"),
+        // The gate adds the general code to these.
+        (Refused::Conflict("it exists".into()), 409, ""),
+        (Refused::Request(Refusal::Invalid(Vec::new())), 422, ""),
+    ] {
+        let got = World::answering(Err(refused)).post("/v2/apps", "{}").await;
+        assert_eq!((got.status.as_u16(), got.header(code_header)), (status, code));
+    }
+    assert_eq!(World::new().get("/v2/nothing").await.header(code_header), "unknown_route");
+    assert_eq!(World::new().get("/v2/apps/nothing").await.header(code_header), "");
+}
+
+#[tokio::test]
 async fn instances_are_killed() {
     let killed = vec![Arc::new(instance("/shop/web", 1, TaskState::Running))];
     let world = World::answering(Ok(Answer::Killed(killed)));

@@ -237,7 +237,7 @@ impl Master {
     fn connected_agent(&self, id: &AgentId) -> Result<&Agent, Refusal> {
         let Some(agent) = self.agents.get(id) else {
             return Err(if self.expects_lost_agents() && self.may_be_lost_agent(id) {
-                Refusal::Conflict(format!("agent {id} is expected back; try again later"))
+                Refusal::temporary(format!("agent {id} is expected back"))
             } else {
                 Refusal::NotFound(format!("there is no agent {id}"))
             });
@@ -245,7 +245,7 @@ impl Master {
         match agent.state {
             AgentState::Connected => Ok(agent),
             AgentState::Gone => Err(Refusal::NotFound(format!("agent {id} is gone"))),
-            state => Err(Refusal::Conflict(format!("agent {id} is {}; try again later", state.name()))),
+            state => Err(Refusal::temporary(format!("agent {id} is {}", state.name()))),
         }
     }
 
@@ -275,9 +275,8 @@ impl Master {
             }
             // Only an operator may displace the offers of others.
             if framework.is_some() && !own {
-                let message =
-                    format!("{} of agent {id} are offered to other frameworks; try again later", offer.resources);
-                return Err(Refusal::Conflict(message));
+                let cause = format!("{} of agent {id} are offered to other frameworks", offer.resources);
+                return Err(Refusal::temporary(cause));
             }
             conflicting.insert(offer.id.clone());
         }
@@ -374,9 +373,9 @@ fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
             return Err(Refusal::Invalid { field: "agent_id".to_owned(), message: message.to_owned() });
         }
         if agent.discarded.contains(volume) {
-            let message =
-                format!("the agent is still removing the data of an earlier volume {volume}; try again later");
-            return Err(Refusal::Conflict(message));
+            return Err(Refusal::temporary(format!(
+                "the agent is still removing the data of an earlier volume {volume}"
+            )));
         }
     }
     Ok(())

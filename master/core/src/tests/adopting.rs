@@ -69,7 +69,7 @@ fn volumes_of_an_agent_that_is_expected_back_are_not_called_gone() {
     let scheduler = world.subscribe(info(&scheduler.id), 1, Default::default(), None);
     let unreserve = Call::Unreserve { agent, reservation: "r".parse().unwrap() };
     let refused = world.call(&scheduler, unreserve.clone()).unwrap_err();
-    assert!(matches!(&refused, Refusal::Conflict(why) if why.ends_with("try again later")), "{refused}");
+    assert!(refused.is_temporary(), "{refused}");
     world.advance(Duration::from_secs(601));
     assert!(matches!(world.call(&scheduler, unreserve).unwrap_err(), Refusal::NotFound(_)));
 }

@@ -423,6 +423,24 @@ pub enum Refusal {
     Ambiguous(String),
 }
 
+/// Marks a temporary conflict. It is a fixed part of the protocol, because [`Refusal`] cannot get another field, and
+/// because masters and commands before 0.6 use the same words.
+const TEMPORARY_MARK: &str = "; try again later";
+
+impl Refusal {
+    /// A conflict that is expected to end by itself.
+    #[must_use]
+    pub fn temporary(cause: impl std::fmt::Display) -> Self {
+        Self::Conflict(format!("{cause}{TEMPORARY_MARK}"))
+    }
+
+    /// Whether the same call may succeed later, although nobody has changed anything.
+    #[must_use]
+    pub fn is_temporary(&self) -> bool {
+        matches!(self, Self::Conflict(message) if message.ends_with(TEMPORARY_MARK))
+    }
+}
+
 /// The message for a scheduler that another one has replaced.
 #[must_use]
 pub fn superseded(current: u64, given: u64) -> String {

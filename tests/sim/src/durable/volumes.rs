@@ -8,7 +8,7 @@ use marathon_lite_core::{
     scheduler::Input,
 };
 use master_core::effect::{AgentState, VolumeState};
-use proto_types::scheduling::{Refusal, Reply};
+use proto_types::scheduling::Reply;
 
 impl World {
     /// Sends a question about a reservation, and remembers it until the answer comes.
@@ -27,8 +27,7 @@ impl World {
         };
         let outcome = match result {
             Ok(_) => done,
-            Err(Unanswered::Refused(Refusal::NotFound(_))) => ReservationOutcome::Gone,
-            Err(Unanswered::Refused(refusal)) => ReservationOutcome::Refused(refusal.to_string()),
+            Err(Unanswered::Refused(refusal)) => ReservationOutcome::from(refusal),
             Err(_) => return,
         };
         self.give_marathon(index, Input::Reservation { agent, reservation, outcome });

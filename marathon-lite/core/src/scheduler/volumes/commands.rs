@@ -95,7 +95,8 @@ impl Marathon {
         let spec =
             spec.ok_or_else(|| Refused::NotFound(format!("there is no app or pod {app} with persistent volumes")))?;
         if !self.subscribed {
-            return Err(Refused::Conflict("marathon-lite is not connected to the master; try again later".to_owned()));
+            // Commands before 0.6 retry because of the last three words.
+            return Err(Refused::Busy("marathon-lite is not connected to the master; try again later".to_owned()));
         }
         let id = names::marked(&self.ids.instance(app), &self.config.launch.framework_name);
         let now = self.wall();
@@ -113,6 +114,7 @@ impl Marathon {
         let answer = match (outcome, self.reservations.get(id)) {
             (ReservationOutcome::Made, Some(new)) => Ok(Answer::Volumes(names_of(new))),
             (ReservationOutcome::Refused(why), _) => Err(Refused::Conflict(format!("cannot create the volume: {why}"))),
+            (ReservationOutcome::Busy(why), _) => Err(Refused::Busy(format!("cannot create the volume: {why}"))),
             _ => Err(Refused::NotFound("cannot create the volume: the agent is unknown or gone".to_owned())),
         };
         self.volumes.request_list();

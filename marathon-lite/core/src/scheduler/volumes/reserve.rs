@@ -56,7 +56,7 @@ impl Marathon {
                 self.volumes.request_list();
             }
             // It is asked about again later.
-            ReservationOutcome::Gone | ReservationOutcome::Refused(_) => {}
+            ReservationOutcome::Gone | ReservationOutcome::Refused(_) | ReservationOutcome::Busy(_) => {}
         }
     }
 
