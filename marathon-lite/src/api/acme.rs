@@ -9,8 +9,12 @@ use super::{
 };
 use access::{Forbidden, Identity, Kind, Permission};
 use axum::{http::StatusCode, response::IntoResponse};
-use marathon_lite_core::{acme::ListedCertificate, app::PathId, scheduler::deploys_within};
-use serde_json::{Value, json};
+use marathon_lite_api::certificates::{Certificate, CertificateState};
+use marathon_lite_core::{
+    acme::{self, ListedCertificate},
+    app::PathId,
+    scheduler::deploys_within,
+};
 
 /// A load balancer reports which challenges it answers, and gets the certificates that it lacks.
 pub(super) fn answer(term: &Term, call: &Call) -> Answered {
@@ -66,13 +70,17 @@ pub(crate) fn visible(term: &Term, call: &Call) -> Vec<ListedCertificate> {
     all
 }
 
-fn render(certificate: &ListedCertificate) -> Value {
-    json!({
-        "host": certificate.host,
-        "appId": certificate.app.as_str(),
-        "state": certificate.state.name(),
-        "expiresAt": certificate.expires.map(|time| time.to_string()),
-        "nextOrderAt": certificate.next_order.to_string(),
-        "error": certificate.error,
-    })
+fn render(certificate: &ListedCertificate) -> Certificate {
+    Certificate {
+        host: certificate.host.clone(),
+        app_id: certificate.app.to_string(),
+        state: match certificate.state {
+            acme::CertificateState::Valid => CertificateState::Valid,
+            acme::CertificateState::Ordering => CertificateState::Ordering,
+            acme::CertificateState::Failing => CertificateState::Failing,
+        },
+        expires_at: certificate.expires.map(|time| time.to_string()),
+        next_order_at: certificate.next_order.to_string(),
+        error: certificate.error.clone(),
+    }
 }

@@ -12,8 +12,9 @@ use super::{
 };
 use crate::leader::driver::Notice;
 use axum::http::StatusCode;
+use marathon_lite_api::plans::{ApplyPlan, Kind, PlannedChange};
 use marathon_lite_core::{
-    deployment::{Deployment, render_steps},
+    deployment::{Deployment, Step},
     group::{Changed, Group},
     scheduler::{Answer, Command, Edit},
 };
@@ -32,12 +33,14 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
     match call.ask(term, command, Some(notice)).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
         Answer::Planned(plan) => {
-            let body = json!({
-                "steps": render_steps(&plan.steps),
-                "changes": changes(&plan),
-                "named": named,
-                "notes": notes(&plan.notes),
-            });
+            let body = ApplyPlan {
+                steps: plan.steps.iter().map(Step::render).collect(),
+                changes: changes(&plan),
+                named: Some(named),
+                notes: notes(&plan.notes),
+                placements: None,
+                placements_error: None,
+            };
             match call.query.flag("placements", false) {
                 true => dry_run::with_placements(api, term, call, plan, body).await,
                 false => ok(&body),
@@ -47,29 +50,37 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
     }
 }
 
-/// Everything that would change, as it was and as it would be; null: it is not there.
-pub(super) fn changes(plan: &Deployment) -> Vec<Value> {
+/// Every group, app and pod that a plan would change.
+pub(super) fn changes(plan: &Deployment) -> Vec<PlannedChange> {
     let before = &plan.original;
     let after = &plan.target;
-    let groups = after.changed_groups(before).into_iter().filter(is_changed).map(|change| {
-        let shown = |group: Option<&Group>| {
-            let mut shown = json!({"dependencies": ids(group?)});
-            if group?.enforces_role {
-                shown["enforceRole"] = true.into();
-            }
-            Some(shown)
-        };
-        json!({"group": change.id.as_str(), "before": shown(change.before.as_deref()), "after": shown(change.after.as_deref())})
-    });
-    let apps = after.changed_apps(before).into_iter().map(|change| {
-        let shown = |app: Option<&marathon_lite_core::app::AppDefinition>| app.map(|app| app.render());
-        json!({"app": change.id.as_str(), "before": shown(change.before.as_deref()), "after": shown(change.after.as_deref())})
-    });
-    let pods = after.changed_pods(before).into_iter().map(|change| {
-        let shown = |pod: Option<&marathon_lite_core::pods::PodDefinition>| pod.map(|pod| pod.render());
-        json!({"pod": change.id.as_str(), "before": shown(change.before.as_deref()), "after": shown(change.after.as_deref())})
-    });
-    groups.chain(apps).chain(pods).collect()
+    let mut changes = Vec::new();
+    for group in after.changed_groups(before).into_iter().filter(is_changed) {
+        changes.push(planned_change(Kind::Group, &group, render_group));
+    }
+    for app in after.changed_apps(before) {
+        changes.push(planned_change(Kind::App, &app, |app| app.render().into()));
+    }
+    for pod in after.changed_pods(before) {
+        changes.push(planned_change(Kind::Pod, &pod, |pod| pod.render().into()));
+    }
+    changes
+}
+
+fn planned_change<T>(kind: Kind, change: &Changed<T>, render: impl Fn(&T) -> Value) -> PlannedChange {
+    let before = change.before.as_deref().map(&render);
+    let after = change.after.as_deref().map(&render);
+    PlannedChange::new(kind, change.id.to_string(), before, after)
+}
+
+/// A group's own settings, without its members.
+fn render_group(group: &Group) -> Value {
+    let dependencies: Vec<&str> = group.dependencies.iter().map(|id| id.as_str()).collect();
+    let mut shown = json!({"dependencies": dependencies});
+    if group.enforces_role {
+        shown["enforceRole"] = true.into();
+    }
+    shown
 }
 
 /// Groups get a new version whenever something in them changes; that alone is no change.
@@ -80,8 +91,4 @@ fn is_changed(change: &Changed<Group>) -> bool {
         }
         _ => true,
     }
-}
-
-fn ids(group: &Group) -> Vec<&str> {
-    group.dependencies.iter().map(|id| id.as_str()).collect()
 }

@@ -13,12 +13,15 @@ use framework_durable::{
     dry_run::{self, Permit},
     explain::DemandExplainer,
 };
+use marathon_lite_api::{
+    WithJson,
+    plans::{self, AgentPlacement, ApplyPlan},
+};
 use marathon_lite_core::{
     deployment::Deployment,
     scheduler::{DryRun, Placement},
 };
 use proffer_framework::{MasterAddress, operator::Operator};
-use serde_json::{Value, json};
 use std::{collections::BTreeSet, sync::Arc};
 
 /// What dry runs need besides the term. Cheap to clone.
@@ -108,22 +111,24 @@ pub(super) async fn with_placements(
     term: &Term,
     call: &Call,
     plan: Box<Deployment>,
-    mut body: Value,
+    mut body: ApplyPlan,
 ) -> Answered {
     let placements = api.dry_runs.placements(term, &call.caller, plan).await;
     api.write(move || {
         match placements {
-            Ok(placements) => body["placements"] = placements.iter().map(render).collect(),
-            Err(why) => body["placementsError"] = why.into(),
+            Ok(placements) => body.placements = Some(placements.into_iter().map(render).collect()),
+            Err(why) => body.placements_error = Some(why),
         }
         ok(&body)
     })
     .await
 }
 
-fn render(placement: &Placement) -> Value {
-    let Placement { id, agents, unplaced, reason, .. } = placement;
-    let agents =
-        agents.iter().map(|(id, (host, count))| json!({"agentId": id.as_str(), "host": host, "instances": count}));
-    json!({"id": id.as_str(), "agents": agents.collect::<Vec<_>>(), "unplaced": unplaced, "reason": reason})
+fn render(Placement { id, agents, unplaced, reason, .. }: Placement) -> WithJson<plans::Placement> {
+    let agents = agents.into_iter().map(|(agent, (host, instances))| AgentPlacement {
+        agent_id: agent.to_string(),
+        host,
+        instances,
+    });
+    WithJson::new(plans::Placement { id: id.to_string(), agents: agents.collect(), unplaced, reason })
 }

@@ -13,13 +13,13 @@ use super::{
 };
 use crate::leader::driver::Notice;
 use axum::http::StatusCode;
+use marathon_lite_api::plans::RollbackPlan;
 use marathon_lite_core::{
     app::PathId,
     events::pod_updated,
     run_spec::RunSpec,
     scheduler::{Answer, Command, Edit},
 };
-use serde_json::json;
 
 /// Answers `POST /v2/rollback/{path}`.
 pub(super) async fn answer(term: &Term, call: &Call) -> Answered {
@@ -38,13 +38,12 @@ pub(super) async fn answer(term: &Term, call: &Call) -> Answered {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
         Answer::Planned(plan) => {
             let unproven = version.map(|version| term.view().unproven_in(&plan, version)).unwrap_or_default();
-            let unproven: Vec<&str> = unproven.iter().map(PathId::as_str).collect();
-            ok(&json!({
-                "version": target.map(|version| version.to_string()),
-                "changes": changes(&plan),
-                "unproven": unproven,
-                "notes": notes(&plan.notes),
-            }))
+            ok(&RollbackPlan {
+                version: target.map(|version| version.to_string()),
+                changes: changes(&plan),
+                unproven: unproven.iter().map(PathId::to_string).collect(),
+                notes: notes(&plan.notes),
+            })
         }
         _ => Err(unexpected()),
     }

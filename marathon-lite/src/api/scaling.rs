@@ -11,6 +11,7 @@ use super::{
 use crate::clock;
 use axum::{http::StatusCode, response::IntoResponse};
 use framework_durable::dry_run::{self, Permit};
+use marathon_lite_api::rebalance::{self, RebalancePlan, Skipped};
 use marathon_lite_core::{
     app::{PathId, Timestamp},
     json::{Item, Report},
@@ -145,14 +146,26 @@ async fn begin(api: &Api, term: &Term, call: &Call, path: PathId) -> Answered {
     .await
 }
 
-fn render(plan: &Moves, limit: NonZeroU32) -> Value {
-    let one_move = |Move { id, instance, from, to }: &Move| {
-        json!({"id": id.as_str(), "task": instance.as_str(), "from": from.1, "fromAgentId": from.0.as_str(),
-               "to": to.1, "toAgentId": to.0.as_str()})
-    };
-    let moves: Vec<Value> = plan.moves.iter().take(MOVES_MAX).map(one_move).collect();
-    let skipped: Vec<Value> = plan.skipped.iter().map(|(id, why)| json!({"id": id.as_str(), "reason": why})).collect();
-    json!({"moves": moves, "more": plan.moves.len() > MOVES_MAX, "skipped": skipped, "maxPerHour": limit})
+fn render(plan: &Moves, limit: NonZeroU32) -> RebalancePlan {
+    let skipped = plan.skipped.iter().map(|(id, reason)| Skipped { id: id.to_string(), reason: (*reason).to_owned() });
+    RebalancePlan {
+        moves: plan.moves.iter().take(MOVES_MAX).map(render_move).collect(),
+        more: plan.moves.len() > MOVES_MAX,
+        skipped: skipped.collect(),
+        max_per_hour: limit.get(),
+    }
+}
+
+fn render_move(planned: &Move) -> rebalance::Move {
+    let Move { id, instance, from: (from_agent, from_host), to: (to_agent, to_host) } = planned;
+    rebalance::Move {
+        id: id.to_string(),
+        task: instance.to_string(),
+        from: from_host.clone(),
+        from_agent_id: from_agent.to_string(),
+        to: to_host.clone(),
+        to_agent_id: to_agent.to_string(),
+    }
 }
 
 #[cfg(test)]

@@ -15,13 +15,17 @@ use crate::{
 use access::{Forbidden, Identity, Permission};
 use axum::{http::StatusCode, response::IntoResponse};
 use base64::{Engine, prelude::BASE64_STANDARD};
+use marathon_lite_api::{
+    WithJson,
+    secrets::{self as shown, StoredValue},
+};
 use marathon_lite_core::{
     app::PathId,
     scheduler::{Answer, Command, Edit, Force, SecretChange, View, deploys},
     secrets::{self, Content, Entry, Kind, Name},
 };
 use proffer_proto::v1::change_secret_request::Change;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -159,7 +163,7 @@ pub(super) async fn value(api: &Api, term: &Term, call: &Call, kind: Kind) -> An
             (version, crate::secrets::open(&api.cipher, &name, content)?)
         }
     };
-    ok(&json!({"path": name.path.as_str(), "version": version, "base64": BASE64_STANDARD.encode(value)}))
+    ok(&StoredValue { path: name.path.to_string(), version, base64: BASE64_STANDARD.encode(value) })
 }
 
 /// A service that can run tasks as root can read the secrets of all tasks anyway, and checks its own users. Any other
@@ -213,7 +217,7 @@ fn is_visible(caller: &Identity, path: &PathId) -> bool {
 }
 
 /// The secrets or configuration files that the caller sees, without their values.
-pub(crate) async fn visible(term: &Term, call: &Call, kind: Kind) -> Result<Vec<Value>, Failure> {
+pub(crate) async fn visible(term: &Term, call: &Call, kind: Kind) -> Result<Vec<shown::Entry>, Failure> {
     let mut all = BTreeMap::new();
     if let Some(masters) = &term.cluster_secrets {
         let of_masters = masters.list(None).await?.into_iter().filter(|(name, _)| name.kind == kind);
@@ -250,20 +254,20 @@ fn users(term: &Term, call: &Call) -> Users {
     users
 }
 
-fn render(view: &View, name: &Name, entry: &Entry, users: &Users) -> Value {
+fn render(view: &View, name: &Name, entry: &Entry, users: &Users) -> shown::Entry {
     let versions = entry.versions.iter().rev().map(|(&number, version)| {
-        let used_by = users.get(&(name.clone(), number)).into_iter().flatten().map(PathId::as_str);
+        let used_by = users.get(&(name.clone(), number)).into_iter().flatten().map(PathId::to_string);
         // The masters encrypt all that they keep.
         let here = view.secrets.content(name, Some(number)).ok();
         let is_encrypted =
             name.kind == Kind::Secret && here.is_none_or(|(_, content)| cipher::is_encrypted(&content.0));
-        json!({
-            "version": number,
-            "createdAt": version.created.to_string(),
-            "createdBy": version.principal,
-            "encrypted": is_encrypted,
-            "usedBy": used_by.collect::<Vec<_>>(),
+        WithJson::new(shown::Version {
+            version: number,
+            created_at: version.created.to_string(),
+            created_by: version.principal.clone(),
+            encrypted: Some(is_encrypted),
+            used_by: used_by.collect(),
         })
     });
-    json!({"path": name.path.as_str(), "version": entry.current, "versions": versions.collect::<Vec<_>>()})
+    shown::Entry { path: name.path.to_string(), version: entry.current, versions: versions.collect() }
 }

@@ -7,6 +7,7 @@ mod permissions;
 mod resources;
 mod rules;
 mod secrets;
+mod shared_types;
 mod standby;
 mod writes;
 

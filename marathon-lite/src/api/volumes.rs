@@ -8,12 +8,13 @@ use super::{
     },
     unexpected,
 };
+use marathon_lite_api::volumes::{AppVolume, AppVolumes};
 use marathon_lite_core::{
     app::PathId,
     scheduler::{Answer, Command, Replaced, View, VolumeCommand, VolumeRow},
 };
 use proto_types::AgentId;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 pub(super) async fn answer(term: &Term, call: &Call) -> Answered {
     let command = match (call.method.as_str(), &call.parts()[2..]) {
@@ -80,21 +81,25 @@ fn replaced(body: &Value) -> Result<Replaced, Failure> {
     })
 }
 
-fn render(view: &View, is_shown: impl Fn(&VolumeRow<'_>) -> bool) -> Value {
+fn render(view: &View, is_shown: impl Fn(&VolumeRow<'_>) -> bool) -> AppVolumes {
     let rows = view.reservations.apps().flat_map(|app| view.volumes_of(app)).filter(is_shown);
-    let volume = |VolumeRow { name, reservation, slot, state, expires_in }: VolumeRow<'_>| {
-        json!({
-            "name": name.as_str(),
-            "reservation": reservation.id.as_str(),
-            "agentId": reservation.agent().as_str(),
-            "host": reservation.placeholder.host,
-            "app": reservation.app().as_str(),
-            "earlierApps": reservation.earlier_apps.iter().map(PathId::as_str).collect::<Vec<_>>(),
-            "path": slot.path,
-            "sizeMib": slot.size.milli() / 1000,
-            "state": state,
-            "expiresInSeconds": expires_in.map(|time| time.as_secs()),
-        })
-    };
-    json!({"retentionSeconds": view.settings.volume_retention.as_secs(), "volumes": rows.map(volume).collect::<Vec<_>>()})
+    AppVolumes {
+        retention_seconds: view.settings.volume_retention.as_secs(),
+        volumes: rows.map(render_volume).collect(),
+    }
+}
+
+fn render_volume(VolumeRow { name, reservation, slot, state, expires_in }: VolumeRow<'_>) -> AppVolume {
+    AppVolume {
+        name: name.to_string(),
+        reservation: reservation.id.to_string(),
+        agent_id: reservation.agent().to_string(),
+        host: reservation.placeholder.host.clone(),
+        app: reservation.app().to_string(),
+        earlier_apps: reservation.earlier_apps.iter().map(PathId::to_string).collect(),
+        path: slot.path.clone(),
+        size_mib: slot.size.milli() / 1000,
+        state: state.to_owned(),
+        expires_in_seconds: expires_in.map(|time| time.as_secs()),
+    }
 }

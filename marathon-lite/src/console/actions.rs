@@ -139,18 +139,15 @@ fn edit(term: &Term, call: &Call, name: &str, id: &PathId, fields: &Fields) -> R
 
 impl From<api::Failure> for Failure {
     fn from(failure: api::Failure) -> Self {
-        let body = json!(failure.body);
-        if body.get("deployments").is_some() {
+        if !failure.body.deployments.is_empty() {
             let message = "nothing was done, because a deployment is changing this app. To replace that deployment, \
                            reload the app's page and try again";
             return Self::new(StatusCode::CONFLICT, message);
         }
-        let details = body["details"].as_array().into_iter().flatten().flat_map(|detail| {
-            let path = detail["path"].as_str().unwrap_or_default();
-            let errors = detail["errors"].as_array().into_iter().flatten().filter_map(Value::as_str);
-            errors.map(move |error| format!("{path}: {error}"))
-        });
-        let parts: Vec<String> = body["message"].as_str().map(str::to_owned).into_iter().chain(details).collect();
+        let mut parts = vec![failure.body.message.clone()];
+        for detail in failure.body.listed_details() {
+            parts.extend(detail.errors.iter().map(|error| format!("{}: {error}", detail.path)));
+        }
         Self::new(failure.status, parts.join(". "))
     }
 }

@@ -1,13 +1,11 @@
-//! JSON as clients send it: read with paths, so that every error says where it is, and refused with Marathon's bodies.
+//! JSON as clients send it: read with paths, so that every error says where it is, and refused in Marathon's words.
 
-mod error_body;
 mod fields;
 mod item;
 mod number;
 mod refusal;
 mod report;
 
-pub use error_body::ErrorBody;
 pub use fields::Fields;
 pub use item::Item;
 pub use number::{amount, number, seconds};

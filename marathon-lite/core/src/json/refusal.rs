@@ -1,8 +1,5 @@
 //! Why a request's body is refused, in Marathon's words.
 
-use super::ErrorBody;
-use serde::Serialize;
-
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Refusal {
     /// It is no JSON at all: 400.
@@ -17,14 +14,13 @@ pub enum Refusal {
     UnknownField(Vec<Detail>),
 }
 
-/// The mistakes at one place. Marathon writes the fields in this order, and clients print them unchanged.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+/// The mistakes at one place.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Detail {
     /// Where, such as `/container/volumes(0)/mode`.
     pub path: String,
     pub errors: Vec<String>,
     /// The allowed values, if the field takes only certain words. Marathon does not list them.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub allowed: Vec<String>,
 }
 
@@ -40,20 +36,6 @@ impl Refusal {
         match self {
             Self::Malformed(_) | Self::Empty => 400,
             Self::Shape(_) | Self::Invalid(_) | Self::UnknownField(_) => 422,
-        }
-    }
-
-    #[must_use]
-    pub fn body(&self) -> ErrorBody {
-        match self {
-            Self::Malformed(error) => ErrorBody::explained("Invalid JSON", error),
-            Self::Empty => {
-                ErrorBody::explained("Please specify data in JSON format", "No content to map due to end-of-input")
-            }
-            Self::Shape(details) => ErrorBody::detailed("Invalid JSON", details.clone()),
-            Self::Invalid(details) | Self::UnknownField(details) => {
-                ErrorBody::detailed("Object is not valid", details.clone())
-            }
         }
     }
 

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::clock;
 use axum::{http::StatusCode, response::IntoResponse};
+use marathon_lite_api::deployments::{DeploymentStatus, RunningDeployment};
 use marathon_lite_core::{
     app::PathId,
     deployment::{Deployment, DeploymentId},
@@ -26,7 +27,7 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
             let view = call.view(term);
             // One that reached beyond the caller's groups may be somebody else's. It is only shown to those who know its id.
             let own = view.ended.values().filter(|one| view.visibility.shows(&one.group) && !one.is_empty());
-            ok(&own.map(|one| progress::ended(one)).collect::<Vec<Value>>())
+            ok(&own.map(|ended| progress::ended(ended)).collect::<Vec<_>>())
         }
         ("GET", []) => list(&call.view(term)),
         (_, []) => Err(Failure::method("GET, HEAD")),
@@ -57,11 +58,11 @@ fn render(deployment: &Deployment, view: &View) -> Value {
 /// How far it is, or what became of it. Marathon does not tell.
 fn single(view: &View, id: &DeploymentId) -> Answered {
     if let Some(deployment) = view.deployments.get(id) {
-        let mut shown = render(deployment, view);
-        shown["state"] = "running".into();
-        shown["progress"] = progress::progress(deployment, view, clock::timestamp()).into();
-        shown["notes"] = progress::notes(&deployment.notes);
-        return ok(&shown);
+        return ok(&DeploymentStatus::Running(RunningDeployment {
+            marathon_fields: render(deployment, view),
+            progress: progress::progress(deployment, view, clock::timestamp()),
+            notes: progress::notes(&deployment.notes),
+        }));
     }
     let ended = view.ended.get(id);
     ok(&progress::ended(ended.ok_or_else(|| missing(id))?))

@@ -1,16 +1,16 @@
 //! The progress and result of a deployment, for clients that wait for it. Marathon only lists running deployments.
 
+use marathon_lite_api::deployments::{AppProgress, DeploymentStatus, EndedDeployment};
 use marathon_lite_core::{
     app::{PathId, Timestamp},
     deployment::{Deployment, Ended, Note},
     run_spec::RunSpec,
     scheduler::View,
 };
-use serde_json::{Map, Value, json};
 
 /// How far each app and pod is that a deployment changes.
-pub(crate) fn progress(deployment: &Deployment, view: &View, now: Timestamp) -> Vec<Value> {
-    deployment.affected().into_iter().map(|id| of_one(deployment, id, view, now)).collect()
+pub(crate) fn progress(deployment: &Deployment, view: &View, now: Timestamp) -> Vec<AppProgress> {
+    deployment.affected().into_iter().map(|id| app_progress(deployment, id, view, now)).collect()
 }
 
 /// The instances of one app or pod in a deployment.
@@ -49,46 +49,45 @@ impl InstanceProgress {
     }
 }
 
-fn of_one(deployment: &Deployment, id: &PathId, view: &View, now: Timestamp) -> Value {
+fn app_progress(deployment: &Deployment, id: &PathId, view: &View, now: Timestamp) -> AppProgress {
     let InstanceProgress { wanted, launched, running, serving, old, succeeded } =
         InstanceProgress::of(deployment, id, view);
     let is_open = deployment.progress.open(id).is_some();
     let explanation = is_open.then(|| view.explain(id, now)).flatten();
-    json!({
-        "id": id.as_str(),
-        "instances": wanted,
-        "launched": launched,
-        "running": running,
-        "serving": serving,
-        "old": old,
-        "succeeded": succeeded,
-        "failure": view.given_up(id).map(|failure| &failure.reason),
-        "crashLoop": view.blocking_crash_loop(id, now),
-        "reasons": explanation.map(|explanation| explanation.reasons).unwrap_or_default(),
-    })
+    AppProgress {
+        id: id.to_string(),
+        instances: wanted,
+        launched,
+        running,
+        serving,
+        old,
+        succeeded,
+        failure: view.given_up(id).map(|failure| failure.reason.clone()),
+        crash_loop: view.blocking_crash_loop(id, now),
+        reasons: explanation.map(|explanation| explanation.reasons).unwrap_or_default(),
+    }
 }
 
-/// What became of a deployment.
-pub(crate) fn ended(ended: &Ended) -> Value {
-    let mut out = Map::new();
-    out.insert("id".into(), ended.id.0.clone().into());
-    out.insert("version".into(), ended.version.to_string().into());
-    out.insert("state".into(), if ended.failure.is_some() { "failed" } else { "succeeded" }.into());
-    out.insert("endedAt".into(), ended.at.to_string().into());
-    if let Some(why) = &ended.failure {
-        out.insert("reason".into(), why.clone().into());
+/// The result of a deployment.
+pub(crate) fn ended(ended: &Ended) -> DeploymentStatus {
+    let mut result = EndedDeployment {
+        id: ended.id.0.clone(),
+        version: ended.version.to_string(),
+        ended_at: ended.at.to_string(),
+        reason: ended.failure.clone(),
+        rolled_back_by: None,
+        replaced_by: None,
+        notes: ended.outline.as_ref().map(|outline| notes(&outline.notes)).unwrap_or_default(),
+    };
+    match &ended.successor {
+        Some(successor) if successor.is_rollback => result.rolled_back_by = Some(successor.id.0.clone()),
+        Some(successor) => result.replaced_by = Some(successor.id.0.clone()),
+        None => {}
     }
-    if let Some(successor) = &ended.successor {
-        let name = if successor.is_rollback { "rolledBackBy" } else { "replacedBy" };
-        out.insert(name.into(), successor.id.0.clone().into());
-    }
-    if let Some(outline) = ended.outline.as_ref().filter(|outline| !outline.notes.is_empty()) {
-        out.insert("notes".into(), notes(&outline.notes));
-    }
-    Value::Object(out)
+    if ended.failure.is_some() { DeploymentStatus::Failed(result) } else { DeploymentStatus::Succeeded(result) }
 }
 
 /// What the user of a deployment must know about it.
-pub(crate) fn notes(notes: &[Note]) -> Value {
-    notes.iter().map(|note| note.text.as_str()).collect()
+pub(crate) fn notes(notes: &[Note]) -> Vec<String> {
+    notes.iter().map(|note| note.text.clone()).collect()
 }

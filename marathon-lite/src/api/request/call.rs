@@ -17,6 +17,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
+use marathon_lite_api::deployments::DEPLOYMENT_ID_HEADER;
 use marathon_lite_core::{
     app::{PathId, Timestamp},
     deployment::DeploymentId,
@@ -29,7 +30,7 @@ use serde_json::Value;
 use std::hash::{DefaultHasher, Hasher};
 
 /// Names the deployment that a request began.
-pub(crate) const DEPLOYMENT_ID: HeaderName = HeaderName::from_static("marathon-deployment-id");
+pub(crate) const DEPLOYMENT_ID: HeaderName = HeaderName::from_static(DEPLOYMENT_ID_HEADER);
 
 /// What a request comes to.
 pub(crate) type Answered = Result<Response, Failure>;

@@ -7,10 +7,11 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use framework_durable::proxy::RequestError;
+use marathon_lite_api::error_body::{Detail, ErrorBody};
 use marathon_lite_core::{
     app::PathId,
     deployment::DeploymentId,
-    json::{ErrorBody, Refusal},
+    json::{self, Refusal},
     scheduler::Refused,
 };
 use proffer_server::refusal::with_code;
@@ -53,7 +54,7 @@ impl Failure {
     }
 
     pub(crate) fn message(&self) -> &str {
-        self.body.message()
+        &self.body.message
     }
 
     /// Something does not exist. Marathon has an empty list of details in these answers.
@@ -108,8 +109,21 @@ impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
         let status = StatusCode::from_u16(refusal.status()).unwrap_or(StatusCode::UNPROCESSABLE_ENTITY);
         let code = matches!(refusal, Refusal::UnknownField(_)).then_some(RefusalCode::UnknownField);
-        Self { code, ..Self::with_body(status, refusal.body()) }
+        let body = match refusal {
+            Refusal::Malformed(error) => ErrorBody::explained("Invalid JSON", error),
+            Refusal::Empty => {
+                ErrorBody::explained("Please specify data in JSON format", "No content to map due to end-of-input")
+            }
+            Refusal::Shape(details) => detailed("Invalid JSON", details),
+            Refusal::Invalid(details) | Refusal::UnknownField(details) => detailed("Object is not valid", details),
+        };
+        Self { code, ..Self::with_body(status, body) }
     }
+}
+
+fn detailed(message: &str, details: Vec<json::Detail>) -> ErrorBody {
+    let details = details.into_iter().map(|json::Detail { path, errors, allowed }| Detail { path, errors, allowed });
+    ErrorBody::detailed(message, details.collect())
 }
 
 impl From<Refused> for Failure {

@@ -15,7 +15,7 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
-use marathon_lite_core::json::ErrorBody;
+use marathon_lite_api::error_body::ErrorBody;
 use prometheus_client::{encoding::text::encode, registry::Registry};
 use serde_json::{Map, Value, json};
 

@@ -48,25 +48,27 @@ fn clients_that_write_every_field_scale_an_app() {
     assert_eq!(after, AppDefinition { instances: 3, ..before });
 }
 
+/// The errors of a refusal, by their place.
+fn errors_by_path(refusal: &Refusal) -> Value {
+    refusal.details().iter().map(|detail| (detail.path.clone(), json!(detail.errors))).collect()
+}
+
 #[test]
 fn wrong_types_are_named_all_at_once() {
     let refusal =
         define(&json!({"cpus": "1", "instances": 1.5, "args": "x", "killSelection": "NONE"}), &Capabilities::default())
             .unwrap_err();
     assert_eq!(refusal.status(), 422);
-    assert_eq!(
-        serde_json::to_value(refusal.body()).unwrap(),
-        json!({"message": "Invalid JSON", "details": [
-            {"path": "/args", "errors": ["error.expected.jsarray"]},
-            {"path": "/cpus", "errors": ["error.expected.jsnumber"]},
-            {"path": "/id", "errors": [
-                "'id' is undefined on object: {\"args\":\"x\",\"cpus\":\"1\",\"instances\":1.5,\"killSelection\":\"NONE\"}"
-            ]},
-            {"path": "/instances", "errors": ["error.expected.int"]},
-            {"path": "/killSelection", "errors": ["error.unknown.enum.literal"],
-             "allowed": ["YOUNGEST_FIRST", "OLDEST_FIRST"]},
-        ]})
-    );
+    assert!(matches!(refusal, Refusal::Shape(_)), "{refusal:?}");
+    let expected = json!({
+        "/args": ["error.expected.jsarray"],
+        "/cpus": ["error.expected.jsnumber"],
+        "/id": ["'id' is undefined on object: {\"args\":\"x\",\"cpus\":\"1\",\"instances\":1.5,\"killSelection\":\"NONE\"}"],
+        "/instances": ["error.expected.int"],
+        "/killSelection": ["error.unknown.enum.literal"],
+    });
+    assert_eq!(errors_by_path(&refusal), expected);
+    assert_eq!(refusal.details()[4].allowed, ["YOUNGEST_FIRST", "OLDEST_FIRST"]);
 }
 
 #[test]
@@ -76,20 +78,15 @@ fn broken_rules_are_named_all_at_once() {
         "acceptedResourceRoles": ["db"],
     });
     let refusal = define(&body, &Capabilities::default()).unwrap_err();
-    assert_eq!(
-        serde_json::to_value(refusal.body()).unwrap(),
-        json!({"message": "Object is not valid", "details": [
-            {"path": "/", "errors": [
-                "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'."
-            ]},
-            {"path": "/acceptedResourceRoles", "errors": ["acceptedResourceRoles can only contain '*'"]},
-            {"path": "/cpus", "errors": ["must be at least 0.001, but is 0"]},
-            {"path": "/id", "errors": [
-                "must not end with any of the following reserved keywords: restart, tasks, versions"
-            ]},
-            {"path": "/upgradeStrategy/minimumHealthCapacity", "errors": ["must be at most 1, but is 1.5"]},
-        ]})
-    );
+    assert!(matches!(refusal, Refusal::Invalid(_)), "{refusal:?}");
+    let expected = json!({
+        "/": ["AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'."],
+        "/acceptedResourceRoles": ["acceptedResourceRoles can only contain '*'"],
+        "/cpus": ["must be at least 0.001, but is 0"],
+        "/id": ["must not end with any of the following reserved keywords: restart, tasks, versions"],
+        "/upgradeStrategy/minimumHealthCapacity": ["must be at most 1, but is 1.5"],
+    });
+    assert_eq!(errors_by_path(&refusal), expected);
 }
 
 #[test]

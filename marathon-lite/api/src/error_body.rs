@@ -1,34 +1,53 @@
 //! The body of an answer that refuses something.
 
-use super::Detail;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-/// The body of an answer that refuses something. Clients print it unchanged, so its fields have Marathon's order.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+/// The body of a refusal. Marathon's clients print it unchanged, so its fields have Marathon's order.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct ErrorBody {
-    message: String,
+    pub message: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    details: Option<Details>,
+    pub details: Option<Details>,
+    /// The deployments that are in the way.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    deployments: Vec<Identified>,
+    pub deployments: Vec<Identified>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
-enum Details {
+pub enum Details {
     Text(String),
     List(Vec<Detail>),
+    /// Another server has sent its details in another form. The message is still worth showing.
+    Other(serde_json::Value),
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-struct Identified {
-    id: String,
+/// The mistakes at one place of a request.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Detail {
+    /// The place, such as `/container/volumes(0)/mode`.
+    pub path: String,
+    pub errors: Vec<String>,
+    /// The allowed values, if the field takes only certain words. Marathon does not list them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub allowed: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Identified {
+    pub id: String,
 }
 
 impl ErrorBody {
+    /// The mistakes of the request, if the body lists any.
     #[must_use]
-    pub fn message(&self) -> &str {
-        &self.message
+    pub fn listed_details(&self) -> &[Detail] {
+        match &self.details {
+            Some(Details::List(details)) => details,
+            Some(Details::Text(_) | Details::Other(_)) | None => &[],
+        }
     }
 
     /// `{"message": …}`.
@@ -43,7 +62,7 @@ impl ErrorBody {
         Self { details: Some(Details::Text(details.into())), ..Self::new(message) }
     }
 
-    /// The same with what is wrong where. Marathon writes an empty list into answers about things that do not exist.
+    /// The same with a list of mistakes. Marathon writes an empty list into answers about things that do not exist.
     #[must_use]
     pub fn detailed(message: impl Into<String>, details: Vec<Detail>) -> Self {
         Self { details: Some(Details::List(details)), ..Self::new(message) }
@@ -59,7 +78,9 @@ impl ErrorBody {
     /// Removes the lists of allowed values, which Marathon's bodies lack.
     pub fn remove_allowed_values(&mut self) {
         if let Some(Details::List(details)) = &mut self.details {
-            details.iter_mut().for_each(|detail| detail.allowed.clear());
+            for detail in details {
+                detail.allowed.clear();
+            }
         }
     }
 }
