@@ -8,6 +8,7 @@ use proffer_client::{
     framework_api::Servers,
 };
 use proffer_framework::{MasterAddress, operator::Operator};
+use proto_types::refusal_code::RefusalCode;
 use reqwest::{Method, Url};
 use serde_json::Value;
 
@@ -82,7 +83,9 @@ impl MarathonOption {
             Ok(masters) => Some(Operator::of(masters).discovery().clone()),
             // A real Marathon needs no master.
             Err(_) if !self.addresses.is_empty() => None,
-            Err(error) => return Err(Refusal::Other { status: 400, message: format!("--master: {error}") }),
+            Err(error) => {
+                return Err(Refusal::Other { code: RefusalCode::Invalid, message: format!("--master: {error}") });
+            }
         };
         let wanted =
             Wanted::usual("marathon", self.addresses.clone(), USUAL_ADDRESS).with_login(self.master.as_deref());
@@ -154,8 +157,8 @@ impl Marathon {
             true => self.0.ask_idempotent(&request.method, url, body).await?,
             false => self.0.ask(&request.method, url, body).await?,
         };
-        if !answer.status.is_success() {
-            return Err(Refusal::of(answer.status.as_u16(), &answer.json()));
+        if let Some(refusal) = Refusal::in_answer(&answer) {
+            return Err(refusal);
         }
         let deployment = answer.headers.get(DEPLOYMENT_ID).and_then(|id| id.to_str().ok()).map(str::to_owned);
         let keeps_result = answer.headers.contains_key(reqwest::header::LINK);

@@ -14,7 +14,7 @@ pub(super) async fn add_to(marathon: &Marathon, all: &mut [&mut Value]) -> Resul
     }
     let explained = match marathon.get("explain").await {
         Ok(explained) => explained,
-        Err(Refusal::NotFound(_)) => return Ok(()),
+        Err(Refusal::NotFound(_) | Refusal::UnknownRoute) => return Ok(()),
         Err(refusal) => return Err(refusal),
     };
     let explanations = explained["explanations"].as_array().into_iter().flatten();

@@ -1,12 +1,10 @@
 //! Why marathon-lite did not do something, as people read it.
 
 use crate::output::polling::RetryableError;
-use proffer_client::framework_api::Unanswered;
-use serde_json::Value;
+use marathon_lite_api::error_body::{Detail, Details, ErrorBody};
+use proffer_client::framework_api::{Answer, Unanswered};
+use proto_types::refusal_code::RefusalCode;
 use std::fmt;
-
-/// What is said of addresses that are not there, in difference to apps.
-const NO_SUCH_ADDRESS: &str = "URI not found";
 
 /// Marathon's code for a value that is none of those that a field takes.
 const NOT_ALLOWED: &str = "error.unknown.enum.literal";
@@ -28,6 +26,9 @@ pub enum Refusal {
     Broken(String),
     #[error("{}", list(.0))]
     Invalid(Vec<Problem>),
+    /// At least one of the problems is a field that the server does not know.
+    #[error("{}", list(.0))]
+    UnknownField(Vec<Problem>),
     #[error(
         "it is being changed by deployment {}; wait until that is done, or add --force to cancel that deployment",
         .0.join(" and ")
@@ -35,13 +36,10 @@ pub enum Refusal {
     Locked(Vec<String>),
     #[error("{0}")]
     NotFound(String),
+    #[error("the server at this address is not marathon-lite, or is an older version; check --marathon")]
+    UnknownRoute,
     #[error("{message}")]
-    Other {
-        /// The status of the answer.
-        status: u16,
-        /// What the server says.
-        message: String,
-    },
+    Other { code: RefusalCode, message: String },
 }
 
 /// What is wrong at one place of what was sent.
@@ -63,55 +61,95 @@ impl From<Unanswered> for Refusal {
 }
 
 impl Refusal {
-    /// What an answer with this status and body means.
-    pub(super) fn of(status: u16, body: &Value) -> Self {
-        // Other servers answer in another form.
-        let is_unknown = status == 404 && matches!(body["message"].as_str(), None | Some(NO_SUCH_ADDRESS));
-        let message = body["message"].as_str().unwrap_or("no reason given").to_owned();
-        let deployments: Vec<String> =
-            body["deployments"].as_array().into_iter().flatten().filter_map(|one| text(&one["id"])).collect();
-        match (status, &body["details"]) {
-            (409, _) if !deployments.is_empty() => Self::Locked(deployments),
-            (400 | 422, Value::Array(details)) => Self::Invalid(details.iter().map(Problem::of).collect()),
-            (400 | 422, Value::String(details)) => {
-                Self::Invalid(vec![Problem { path: "/".to_owned(), errors: vec![format!("{message}: {details}")] }])
+    /// The refusal in an answer, if it has one.
+    pub(super) fn in_answer(answer: &Answer) -> Option<Self> {
+        let general_code = answer.refusal_code()?;
+        // Other servers answer in another form, or with no JSON at all.
+        let body: ErrorBody = serde_json::from_slice(&answer.body).unwrap_or_default();
+        let code = answer.sent_code().unwrap_or_else(|| guess_code_of_old_server(general_code, &body));
+        Some(Self::new(code, answer.status.as_u16(), body))
+    }
+
+    fn new(code: RefusalCode, status: u16, body: ErrorBody) -> Self {
+        let has_message = !body.message.is_empty();
+        let message = if has_message { body.message } else { "no reason given".to_owned() };
+        match code {
+            RefusalCode::Invalid => Self::Invalid(problems(message, body.details)),
+            RefusalCode::UnknownField => Self::UnknownField(problems(message, body.details)),
+            RefusalCode::Locked => Self::Locked(body.deployments.into_iter().map(|deployment| deployment.id).collect()),
+            RefusalCode::NotFound => Self::NotFound(message.replace("DeploymentPlan", "Deployment")),
+            RefusalCode::UnknownRoute => Self::UnknownRoute,
+            RefusalCode::Unauthenticated
+            | RefusalCode::Forbidden
+            | RefusalCode::Conflict
+            | RefusalCode::Busy
+            | RefusalCode::RateLimited
+            | RefusalCode::Unknown
+                if has_message =>
+            {
+                Self::Other { code, message }
             }
-            (400 | 422, _) => Self::Invalid(vec![Problem { path: "/".to_owned(), errors: vec![message] }]),
-            (404, _) if !is_unknown => Self::NotFound(message.replace("DeploymentPlan", "Deployment")),
-            (404 | 405, _) => {
-                let message =
-                    "the server at this address is not marathon-lite, or is an older version; check --marathon";
-                Self::Other { status, message: message.to_owned() }
-            }
-            (401 | 403 | 409 | 429, _) if body["message"].is_string() => Self::Other { status, message },
-            _ => Self::Other { status, message: format!("marathon-lite answers with status {status}: {message}") },
+            _ => Self::Other { code, message: format!("marathon-lite answers with status {status}: {message}") },
         }
     }
 
-    /// Whether it was asked for wrongly.
+    /// Changes the problems of an invalid request, so that they name places that the user knows.
+    pub(super) fn map_problems(self, change: impl Fn(Problem) -> Problem) -> Self {
+        match self {
+            Self::Invalid(problems) => Self::Invalid(problems.into_iter().map(change).collect()),
+            Self::UnknownField(problems) => Self::UnknownField(problems.into_iter().map(change).collect()),
+            other => other,
+        }
+    }
+
+    /// Whether the user has made a mistake in the command.
     pub(crate) const fn is_usage(&self) -> bool {
-        matches!(self, Self::Invalid(_) | Self::Unreachable { .. })
+        matches!(self, Self::Invalid(_) | Self::UnknownField(_) | Self::Unreachable { .. })
     }
 }
 
 impl RetryableError for Refusal {
     fn is_passing(&self) -> bool {
-        matches!(self, Self::Unreachable { .. } | Self::Broken(_) | Self::Other { status: 429 | 502..=504, .. })
+        match self {
+            Self::Unreachable { .. } | Self::Broken(_) => true,
+            Self::Other { code, .. } => code.is_retryable(),
+            _ => false,
+        }
     }
 }
 
-impl Problem {
-    fn of(detail: &Value) -> Self {
-        let texts = |key: &str| detail[key].as_array().into_iter().flatten().filter_map(text).collect::<Vec<_>>();
-        let errors = texts("errors");
-        let allowed = texts("allowed");
+/// Servers before 0.6 and a real Marathon send no code, so only the body says more than the status.
+fn guess_code_of_old_server(code_of_status: RefusalCode, body: &ErrorBody) -> RefusalCode {
+    let mut errors = body.listed_details().iter().flat_map(|detail| &detail.errors);
+    let names_unknown_field = errors.any(|error| error.contains("no such field"));
+    match code_of_status {
+        RefusalCode::Conflict if !body.deployments.is_empty() => RefusalCode::Locked,
+        RefusalCode::Conflict if body.message.ends_with("try again later") => RefusalCode::Busy,
+        RefusalCode::NotFound if matches!(body.message.as_str(), "" | "URI not found") => RefusalCode::UnknownRoute,
+        RefusalCode::Invalid if names_unknown_field => RefusalCode::UnknownField,
+        code => code,
+    }
+}
+
+/// The problems of an invalid request. Without a list of them, the message is the only one.
+fn problems(message: String, details: Option<Details>) -> Vec<Problem> {
+    let error = match details {
+        Some(Details::List(details)) => return details.into_iter().map(Problem::from).collect(),
+        Some(Details::Text(details)) => format!("{message}: {details}"),
+        Some(Details::Other(_)) | None => message,
+    };
+    vec![Problem { path: "/".to_owned(), errors: vec![error] }]
+}
+
+impl From<Detail> for Problem {
+    fn from(Detail { path, errors, allowed }: Detail) -> Self {
         let plain = |error: &String| match (error.as_str(), allowed.as_slice()) {
             (NOT_ALLOWED, []) => "is not one of the allowed values".to_owned(),
             (NOT_ALLOWED, [only]) => format!("must be {only}"),
             (NOT_ALLOWED, allowed) => format!("must be one of {}", allowed.join(", ")),
             (other, _) => plain(other),
         };
-        Self { path: text(&detail["path"]).unwrap_or_default(), errors: errors.iter().map(plain).collect() }
+        Self { path, errors: errors.iter().map(plain).collect() }
     }
 }
 
@@ -126,11 +164,7 @@ fn list(problems: &[Problem]) -> String {
     problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }
 
-fn text(value: &Value) -> Option<String> {
-    value.as_str().map(str::to_owned)
-}
-
-/// An error in plain words. Marathon's clients know some of them by codes.
+/// An error in plain words. The texts that this replaces are a fixed part of Marathon's protocol.
 fn plain(error: &str) -> String {
     if error.contains("is undefined on object") {
         return "is missing".to_owned();
@@ -155,12 +189,53 @@ fn plain(error: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use proto_types::refusal_code::CODE_HEADER;
+    use reqwest::header::HeaderMap;
+    use serde_json::{Value, json};
+
+    fn refusal(status: u16, code: Option<&'static str>, body: &Value) -> Refusal {
+        let mut headers = HeaderMap::new();
+        if let Some(code) = code {
+            headers.insert(CODE_HEADER, code.parse().unwrap());
+        }
+        let status = status.try_into().unwrap();
+        Refusal::in_answer(&Answer { status, headers, body: body.to_string().into(), is_repeated: false }).unwrap()
+    }
+
+    fn without_code(status: u16, body: &Value) -> Refusal {
+        refusal(status, None, body)
+    }
+
+    #[test]
+    fn the_wording_only_counts_if_the_server_sends_no_code() {
+        let later = json!({"message": "the agent is away; try again later"});
+        assert!(without_code(409, &later).is_passing());
+        assert!(!refusal(409, Some("conflict"), &later).is_passing());
+        assert!(refusal(409, Some("busy"), &json!({"message": "the agent is away"})).is_passing());
+
+        let with_error = |error: &str| json!({"details": [{"path": "/instance", "errors": [error]}]});
+        let no_such_field = with_error("there is no such field");
+        assert!(matches!(without_code(422, &no_such_field), Refusal::UnknownField(_)));
+        assert!(matches!(refusal(422, Some("invalid"), &no_such_field), Refusal::Invalid(_)));
+        assert!(matches!(refusal(422, Some("unknown_field"), &with_error("is unknown")), Refusal::UnknownField(_)));
+
+        assert_eq!(
+            refusal(404, Some("unknown_route"), &json!({"message": "there is no GET /"})),
+            Refusal::UnknownRoute
+        );
+    }
+
+    #[test]
+    fn an_unknown_code_is_printed_and_not_retried() {
+        let unknown = refusal(503, Some("moon_is_full"), &json!({"message": "wait for the new moon"}));
+        assert_eq!(unknown.to_string(), "wait for the new moon");
+        assert!(!unknown.is_passing());
+    }
 
     #[test]
     fn only_a_limit_is_waited_out() {
         for (status, is_passing) in [(401, false), (403, false), (429, true)] {
-            let refusal = Refusal::of(status, &json!({"message": "what to do"}));
+            let refusal = without_code(status, &json!({"message": "what to do"}));
             assert_eq!((refusal.to_string().as_str(), refusal.is_passing()), ("what to do", is_passing));
         }
     }
@@ -171,23 +246,23 @@ mod tests {
             {"path": "/cpus", "errors": ["error.expected.jsnumber"]},
             {"path": "/id", "errors": ["'id' is undefined on object: {}"]},
         ]});
-        let refusal = Refusal::of(422, &invalid);
+        let refusal = without_code(422, &invalid);
         assert_eq!(refusal.to_string(), "/cpus: must be a number; /id: is missing");
         assert!(refusal.is_usage());
         let detail = |allowed: Value| json!({"path": "/mode", "errors": [NOT_ALLOWED], "allowed": allowed});
-        let modes = Refusal::of(422, &json!({"details": [detail(json!(["RO", "RW"])), detail(json!(["RO"]))]}));
+        let modes = without_code(422, &json!({"details": [detail(json!(["RO", "RW"])), detail(json!(["RO"]))]}));
         assert_eq!(modes.to_string(), "/mode: must be one of RO, RW; /mode: must be RO");
-        let of_marathon = Refusal::of(422, &json!({"details": [detail(Value::Null)]}));
+        let of_marathon = without_code(422, &json!({"details": [detail(json!([]))]}));
         assert_eq!(of_marathon.to_string(), "/mode: is not one of the allowed values");
-        let locked = Refusal::of(409, &json!({"message": "App is locked", "deployments": [{"id": "d-1"}]}));
+        let locked = without_code(409, &json!({"message": "App is locked", "deployments": [{"id": "d-1"}]}));
         assert!(locked.to_string().contains("deployment d-1;") && locked.to_string().contains("--force"), "{locked}");
-        let exists = Refusal::of(409, &json!({"message": "An app with id [/x] already exists."}));
+        let exists = without_code(409, &json!({"message": "An app with id [/x] already exists."}));
         assert_eq!(exists.to_string(), "An app with id [/x] already exists.");
-        let malformed = Refusal::of(400, &json!({"message": "Invalid JSON", "details": "at line 1"}));
+        let malformed = without_code(400, &json!({"message": "Invalid JSON", "details": "at line 1"}));
         assert_eq!(malformed.to_string(), "Invalid JSON: at line 1");
-        assert!(Refusal::of(503, &Value::Null).is_passing());
-        for of_another_server in [Value::Null, json!({"message": NO_SUCH_ADDRESS})] {
-            let refusal = Refusal::of(404, &of_another_server).to_string();
+        assert!(without_code(503, &Value::Null).is_passing());
+        for of_another_server in [Value::Null, json!({"message": "URI not found"})] {
+            let refusal = without_code(404, &of_another_server).to_string();
             assert!(refusal.starts_with("the server at this address is not marathon-lite"), "{refusal}");
         }
     }

@@ -195,9 +195,7 @@ pub(super) async fn roll_back(Rollback { change, dry_run, id, to }: Rollback, ki
     // The route below takes any kind.
     marathon.get(format!("{}/{id}", kind.path())).await?;
     let (request, planned) = match plan_rollback(&marathon, kind, &id, to.as_deref()).await {
-        Err(Refusal::Other { status: 404 | 405, .. }) if kind != Kind::Pod => {
-            plan_for_old_server(&marathon, kind, &id, to).await?
-        }
+        Err(Refusal::UnknownRoute) if kind != Kind::Pod => plan_for_old_server(&marathon, kind, &id, to).await?,
         other => other?,
     };
     let changes = plan::changes_with_volumes(&marathon, &planned["changes"]).await?;

@@ -4,7 +4,7 @@ use crate::services::{
     client::{Marathon, Request},
     refusal::Refusal,
 };
-use proto_types::wording::span;
+use proto_types::{refusal_code::RefusalCode, wording::span};
 use reqwest::Method;
 use serde::Deserialize;
 use std::time::Duration;
@@ -52,7 +52,8 @@ impl AppVolume {
 
 /// Every route answers with volumes: all of them, or those that it has changed.
 pub(super) async fn ask(marathon: &Marathon, request: Request) -> Result<AppVolumes, Refusal> {
-    let unreadable = |error| Refusal::Other { status: 502, message: format!("cannot read the volumes: {error}") };
+    let unreadable =
+        |error| Refusal::Other { code: RefusalCode::Failed, message: format!("cannot read the volumes: {error}") };
     serde_json::from_value(marathon.ask(request).await?.body).map_err(unreadable)
 }
 
@@ -60,7 +61,9 @@ pub(super) async fn ask(marathon: &Marathon, request: Request) -> Result<AppVolu
 pub(crate) async fn read(marathon: &Marathon) -> Result<Option<AppVolumes>, Refusal> {
     match ask(marathon, Request::get("volumes")).await {
         // The gate may refuse a route that it does not know.
-        Err(Refusal::NotFound(_) | Refusal::Other { status: 403 | 404, .. }) => Ok(None),
+        Err(Refusal::NotFound(_) | Refusal::UnknownRoute | Refusal::Other { code: RefusalCode::Forbidden, .. }) => {
+            Ok(None)
+        }
         answer => answer.map(Some),
     }
 }

@@ -12,6 +12,7 @@ use crate::{
 };
 use anyhow::{Context, Result};
 use clap::Args;
+use proto_types::refusal_code::RefusalCode;
 use reqwest::Method;
 use serde_json::json;
 use std::{process::ExitCode, time::Duration};
@@ -40,9 +41,7 @@ pub(crate) async fn run(Options { cluster, app, agent }: Options) -> Result<Exit
     let deadline = Instant::now() + RETRY_FOR;
     let created = loop {
         match apps::ask(&marathon, request.clone()).await {
-            Err(Refusal::Other { status: 409, message })
-                if message.ends_with("try again later") && Instant::now() < deadline =>
-            {
+            Err(Refusal::Other { code: RefusalCode::Busy, .. }) if Instant::now() < deadline => {
                 sleep(RETRY_INTERVAL).await;
             }
             answer => break answer?.volumes,

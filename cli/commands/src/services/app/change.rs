@@ -5,7 +5,7 @@ use crate::services::{
     apply::volumes::VolumePlan,
     client::{Marathon, Request},
     fields::{self, Field, changes},
-    refusal::Refusal,
+    refusal::{Problem, Refusal},
 };
 use anyhow::Result;
 use reqwest::Method;
@@ -15,13 +15,8 @@ use std::process::ExitCode;
 /// Has the server look at an app as a whole: in single requests it passes over fields that it does not know, as Marathon does.
 async fn check(marathon: &Marathon, app: Value) -> Result<Value, Refusal> {
     let request = Request::new(Method::PUT, "apply").with("dryRun", true).json(json!({"apps": [app]}));
-    match marathon.ask(request).await {
-        Err(Refusal::Invalid(mut problems)) => {
-            problems.iter_mut().for_each(|problem| problem.path = problem.path.replacen("/apps(0)", "", 1));
-            Err(Refusal::Invalid(problems))
-        }
-        answer => answer.map(|answer| answer.body),
-    }
+    let within_app = |problem: Problem| Problem { path: problem.path.replacen("/apps(0)", "", 1), ..problem };
+    Ok(marathon.ask(request).await.map_err(|refusal| refusal.map_problems(within_app))?.body)
 }
 
 pub(super) async fn add(Described { change, id, fields }: Described) -> Result<ExitCode> {
@@ -65,9 +60,7 @@ async fn refuse_unknown_resets(marathon: &Marathon, app: &Value, fields: &[Field
         let name = probe.name();
         let mut app = app.clone();
         fields::update(&mut app, &[probe])?;
-        if let Err(Refusal::Invalid(problems)) = check(marathon, app).await
-            && problems.iter().flat_map(|problem| &problem.errors).any(|error| error.contains("no such field"))
-        {
+        if let Err(Refusal::UnknownField(_)) = check(marathon, app).await {
             return Err(crate::usage(format!("{name}: there is no such field")));
         }
     }

@@ -44,13 +44,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let documents = Documents::read(&options.files)?;
     let marathon = options.change.wait.marathon.client()?;
     let apply = || Request::new(Method::PUT, "apply").json(documents.body());
-    let named = |refusal| match refusal {
-        Refusal::Invalid(problems) => {
-            let named = problems.into_iter().map(|problem| documents.locate(problem)).collect();
-            Refusal::Invalid(named)
-        }
-        other => other,
-    };
+    let named = |refusal: Refusal| refusal.map_problems(|problem| documents.locate(problem));
     let dry_run = apply().with("dryRun", true).with("placements", options.dry_run);
     let planned = marathon.ask(dry_run).await.map_err(named)?.body;
     let changes = plan::changes_with_volumes(&marathon, &planned["changes"]).await?;

@@ -15,7 +15,7 @@ use crate::{
 };
 use anyhow::{Result, bail};
 use clap::Args;
-use proto_types::wording::span;
+use proto_types::{refusal_code::RefusalCode, wording::span};
 use serde::Deserialize;
 use serde_json::Value;
 use std::{process::ExitCode, time::Duration};
@@ -260,7 +260,7 @@ async fn poll(
                     return Err(anyhow::Error::from(error).context(gave_up));
                 }
                 match &error {
-                    Refusal::Other { status: 429, message } => shown.say(message),
+                    Refusal::Other { code: RefusalCode::RateLimited, message } => shown.say(message),
                     _ => shown.say("lost the connection to marathon-lite; reconnecting"),
                 }
                 sleep(POLL).await;

@@ -17,6 +17,7 @@ use at_master::Store;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use clap::{Args, Subcommand};
 use proffer_framework::operator::{OperatorError, v1::change_secret_request::Change};
+use proto_types::refusal_code::RefusalCode;
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::{
@@ -207,7 +208,7 @@ async fn or_at_master<T>(
 async fn users(kind: &str, change: &ChangeOptions, path: &Id) -> Result<Vec<String>> {
     let entry = match change.wait.marathon.client()?.get(format!("{kind}s/{path}")).await {
         // The change itself gets the refusal, and its entry in the audit log.
-        Err(Refusal::NotFound(_) | Refusal::Other { status: 403, .. }) => return Ok(Vec::new()),
+        Err(Refusal::NotFound(_) | Refusal::Other { code: RefusalCode::Forbidden, .. }) => return Ok(Vec::new()),
         answer => answer?,
     };
     let users = entry["versions"].as_array().into_iter().flatten().filter_map(|version| version["usedBy"].as_array());
@@ -222,7 +223,8 @@ async fn run(kind: &str, action: Action) -> Result<ExitCode> {
                     async { Ok(marathon.get(format!("{kind}s")).await?.as_array().cloned().unwrap_or_default()) };
                 let all =
                     or_at_master(&options.marathon, kind, of_marathon, async |store| store.list(None).await).await;
-                let other = |why: anyhow::Error| Refusal::Other { status: 500, message: format!("{why:#}") };
+                let other =
+                    |why: anyhow::Error| Refusal::Other { code: RefusalCode::Failed, message: format!("{why:#}") };
                 Ok(all.map_err(|why| why.downcast().unwrap_or_else(other))?.into_iter().map(Entry).collect::<Vec<_>>())
             };
             lists::show(&options, fetch).await
