@@ -5,6 +5,7 @@ use anyhow::{Context, Result};
 use clap::{Arg, Args, Command};
 use clap_complete::{ArgValueCandidates, CompleteEnv, CompletionCandidate, Shell, env::Shells};
 use cli_commands::services::client::Marathon;
+use marathon_lite_api::{apps::AppList, pods::Pod};
 use proffer_framework::{
     MasterAddress,
     operator::{Operator, TaskFilter},
@@ -91,12 +92,13 @@ async fn list(mut operator: Operator, kind: Kind) -> Result<Vec<String>> {
             let tasks = operator.tasks(&TaskFilter { active_only: true, ..TaskFilter::default() }).await?;
             Ok(tasks.into_iter().map(|task| task.id).collect())
         }
-        Kind::App => Ok(ids(&Marathon::of_cluster(&operator).get("apps").await?["apps"])),
-        Kind::Pod => Ok(ids(&Marathon::of_cluster(&operator).get("pods").await?)),
+        Kind::App => {
+            let AppList { apps } = Marathon::of_cluster(&operator).get("apps").await?;
+            Ok(apps.into_iter().map(|app| app.value.id).collect())
+        }
+        Kind::Pod => {
+            let pods: Vec<Pod> = Marathon::of_cluster(&operator).get("pods").await?;
+            Ok(pods.into_iter().map(|pod| pod.id).collect())
+        }
     }
-}
-
-fn ids(definitions: &serde_json::Value) -> Vec<String> {
-    let definitions = definitions.as_array().into_iter().flatten();
-    definitions.filter_map(|definition| definition["id"].as_str()).map(str::to_owned).collect()
 }

@@ -9,6 +9,7 @@ use crate::{
 };
 use anyhow::{Result, bail};
 use clap::Args;
+use marathon_lite_api::WithJson;
 use proffer_framework::{
     Explanation, Refusal,
     operator::{Operator, OperatorError, v1},
@@ -116,10 +117,8 @@ async fn explain_served(operator: &mut Operator, subject: &str, only: Option<&st
     for url in trusted_urls(frameworks) {
         let Ok(address) = url.parse() else { continue };
         let Ok(marathon) = Marathon::of(vec![address]) else { continue };
-        if let Ok(json) = marathon.get(format!("explain/{subject}")).await
-            && json["summary"].is_string()
-        {
-            return Ok(Some(Explained { text: describe_app(&json), json }));
+        if let Ok(WithJson { value, json }) = marathon.get(format!("explain/{subject}")).await {
+            return Ok(Some(Explained { text: describe_app(&value), json }));
         }
         if let Some((text, json)) = describe_job(&url, subject).await {
             return Ok(Some(Explained { text, json }));

@@ -7,6 +7,10 @@ use crate::{
 };
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
+use marathon_lite_api::{
+    WithJson,
+    certificates::{Certificate, CertificateState},
+};
 use reqwest::Method;
 use serde_json::Value;
 use std::{process::ExitCode, time::Duration};
@@ -40,8 +44,6 @@ enum Action {
     },
 }
 
-struct Certificate(Value);
-
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     match options.action {
         Action::List { marathon, json } => Output::new(json).list(&list(&marathon.client()?).await?)?,
@@ -52,12 +54,15 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-async fn list(marathon: &Marathon) -> Result<Vec<Certificate>> {
-    Ok(marathon.get("certificates").await?.as_array().into_iter().flatten().cloned().map(Certificate).collect())
+async fn list(marathon: &Marathon) -> Result<Vec<WithJson<Certificate>>> {
+    Ok(marathon.get("certificates").await?)
 }
 
 async fn renew(marathon: &Marathon, host: &str) -> Result<()> {
-    let find = async || anyhow::Ok(list(marathon).await?.into_iter().find(|one| one.text("host") == host));
+    let find = async || {
+        let mut certificates = list(marathon).await?.into_iter().map(|listed| listed.value);
+        anyhow::Ok(certificates.find(|certificate| certificate.host == host))
+    };
     let unknown =
         || usage(format!("no app asks for a certificate for {host}; `proffer certificate list` shows the names"));
     let old = find().await?.ok_or_else(unknown)?;
@@ -65,38 +70,38 @@ async fn renew(marathon: &Marathon, host: &str) -> Result<()> {
     let settled = async {
         loop {
             match find().await?.ok_or_else(unknown)? {
-                waiting if waiting.text("state") == "ordering" => sleep(POLL).await,
+                waiting if waiting.state == CertificateState::Ordering => sleep(POLL).await,
                 settled => return anyhow::Ok(settled),
             }
         }
     };
     let new =
         timeout(RENEWAL_TIMEOUT, settled).await.context("the order goes on; `proffer certificate list` shows it")??;
-    match new.text("state") {
-        "valid" if new.text("expiresAt") == old.text("expiresAt") => {
-            bail!("marathon-lite has changed its leader; try again")
-        }
-        "valid" => {
-            Ok(output::text(&format!("{host} has a new certificate, which expires at {}", new.text("expiresAt")))?)
-        }
-        _ => bail!("{}; the next attempt is at {}", new.text("error"), new.text("nextOrderAt")),
+    if new.state != CertificateState::Valid {
+        bail!("{}; the next attempt is at {}", new.error.unwrap_or_default(), new.next_order_at);
     }
+    if new.expires_at == old.expires_at {
+        bail!("marathon-lite has changed its leader; try again");
+    }
+    Ok(output::text(&format!("{host} has a new certificate, which expires at {}", new.expires_at.unwrap_or_default()))?)
 }
 
-impl Certificate {
-    fn text(&self, field: &str) -> &str {
-        self.0[field].as_str().unwrap_or_default()
-    }
-}
-
-impl Listed for Certificate {
+impl Listed for WithJson<Certificate> {
     const COLUMNS: &'static [&'static str] = &["host", "app", "state", "expires", "next order", "error"];
 
     fn cells(&self) -> Vec<String> {
-        ["host", "appId", "state", "expiresAt", "nextOrderAt", "error"].map(|field| self.text(field).to_owned()).into()
+        let Certificate { host, app_id, state, expires_at, next_order_at, error } = self.value.clone();
+        vec![
+            host,
+            app_id,
+            state.name().to_owned(),
+            expires_at.unwrap_or_default(),
+            next_order_at,
+            error.unwrap_or_default(),
+        ]
     }
 
     fn json(&self) -> Value {
-        self.0.clone()
+        self.json.clone()
     }
 }

@@ -2,6 +2,7 @@
 
 use super::refusal::Refusal;
 use clap::Args;
+use marathon_lite_api::deployments::DEPLOYMENT_ID_HEADER;
 use proffer_client::{
     api_address::ApiAddress,
     discovery::{Instances, Wanted},
@@ -10,10 +11,8 @@ use proffer_client::{
 use proffer_framework::{MasterAddress, operator::Operator};
 use proto_types::refusal_code::RefusalCode;
 use reqwest::{Method, Url};
-use serde_json::Value;
-
-/// Where answers name the deployment that a request began.
-const DEPLOYMENT_ID: &str = "marathon-deployment-id";
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
 
 /// The address of marathon-lite if the masters list none.
 const USUAL_ADDRESS: &str = "127.0.0.1:8080";
@@ -48,7 +47,7 @@ pub struct Answer {
     /// Whether the server keeps the result of every deployment. Before 0.6, it forgets those that have nothing to do.
     pub(crate) keeps_result: bool,
     /// The body; null if there is none.
-    pub body: Value,
+    body: Value,
 }
 
 /// Something to ask.
@@ -109,8 +108,8 @@ impl Request {
         self
     }
 
-    pub fn json(mut self, body: Value) -> Self {
-        self.body = Some(body);
+    pub fn json(mut self, body: impl Serialize) -> Self {
+        self.body = Some(json!(body));
         self
     }
 
@@ -144,9 +143,21 @@ impl Marathon {
         Ok(Self::of(vec![address.parse().map_err(anyhow::Error::msg)?])?)
     }
 
-    /// What is there.
-    pub async fn get(&self, path: impl Into<String>) -> Result<Value, Refusal> {
-        Ok(self.ask(Request::get(path)).await?.body)
+    /// Reads the object at a path behind `/v2`.
+    pub async fn get<T: DeserializeOwned>(&self, path: impl Into<String>) -> Result<T, Refusal> {
+        self.fetch(Request::get(path)).await
+    }
+
+    /// Fails unless there is an object at this path.
+    pub(crate) async fn require(&self, path: impl Into<String>) -> Result<(), Refusal> {
+        self.ask(Request::get(path)).await.map(drop)
+    }
+
+    /// Sends a request, and reads the body of its answer.
+    pub(crate) async fn fetch<T: DeserializeOwned>(&self, request: Request) -> Result<T, Refusal> {
+        let route = request.path.clone();
+        let body = self.ask(request).await?.body;
+        serde_json::from_value(body).map_err(|error| Refusal::Unreadable { route, why: error.to_string() })
     }
 
     /// Asks an instance that answers.
@@ -160,7 +171,7 @@ impl Marathon {
         if let Some(refusal) = Refusal::in_answer(&answer) {
             return Err(refusal);
         }
-        let deployment = answer.headers.get(DEPLOYMENT_ID).and_then(|id| id.to_str().ok()).map(str::to_owned);
+        let deployment = answer.headers.get(DEPLOYMENT_ID_HEADER).and_then(|id| id.to_str().ok()).map(str::to_owned);
         let keeps_result = answer.headers.contains_key(reqwest::header::LINK);
         Ok(Answer { deployment, keeps_result, body: answer.json() })
     }

@@ -1,7 +1,6 @@
 //! `proffer group`: apps that belong together.
 
 use super::{
-    app::App,
     client::{MarathonOption, Request},
     deployment::wait::ChangeOptions,
     ids::{GroupId, Id},
@@ -15,6 +14,7 @@ use crate::{
 };
 use anyhow::Result;
 use clap::{Args, Subcommand};
+use marathon_lite_api::{WithJson, groups::Group};
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::{path::PathBuf, process::ExitCode};
@@ -104,29 +104,25 @@ struct Named {
     id: Id,
 }
 
-/// A group as the server shows it.
-struct Group(Value);
-
-impl Listed for Group {
+impl Listed for WithJson<Group> {
     const COLUMNS: &'static [&'static str] = &["group", "#apps", "#pods", "#instances", "changed", "waits for"];
 
     fn cells(&self) -> Vec<String> {
-        let list = |key: &str| self.0[key].as_array().cloned().unwrap_or_default();
-        let sum = |key: &str| list("apps").iter().filter_map(|app| app[key].as_u64()).sum::<u64>();
-        let dependencies =
-            list("dependencies").iter().filter_map(|id| id.as_str().map(str::to_owned)).collect::<Vec<_>>();
+        let group = &self.value;
+        let running: u64 = group.apps.iter().map(|app| app.tasks_running).sum();
+        let wanted: u64 = group.apps.iter().map(|app| app.instances).sum();
         vec![
-            self.0["id"].as_str().unwrap_or_default().to_owned(),
-            list("apps").len().to_string(),
-            list("pods").len().to_string(),
-            format!("{}/{}", sum("tasksRunning"), sum("instances")),
-            app::since(&self.0["version"]),
-            if dependencies.is_empty() { "-".to_owned() } else { dependencies.join(",") },
+            group.id.clone(),
+            group.apps.len().to_string(),
+            group.pods.len().to_string(),
+            format!("{running}/{wanted}"),
+            app::since(&group.version),
+            if group.dependencies.is_empty() { "-".to_owned() } else { group.dependencies.join(",") },
         ]
     }
 
     fn json(&self) -> Value {
-        self.0.clone()
+        self.json.clone()
     }
 }
 
@@ -210,7 +206,7 @@ async fn list(options: ListOptions) -> Result<ExitCode> {
         let request = ["group.groups", "group.apps.counts", "group.pods"]
             .into_iter()
             .fold(Request::get("groups"), |request, embed| request.with("embed", embed));
-        let root = marathon.ask(request).await?.body;
+        let root = marathon.fetch(request).await?;
         let mut groups = Vec::new();
         flatten(root, &mut groups);
         Ok(groups)
@@ -219,23 +215,24 @@ async fn list(options: ListOptions) -> Result<ExitCode> {
 }
 
 /// A group, then those in it, each with its own apps alone.
-fn flatten(mut group: Value, groups: &mut Vec<Group>) {
-    let inner = group["groups"].take();
-    groups.push(Group(group));
-    if let Value::Array(inner) = inner {
-        inner.into_iter().for_each(|group| flatten(group, groups));
+fn flatten(mut group: WithJson<Group>, groups: &mut Vec<WithJson<Group>>) {
+    let subgroups = std::mem::take(&mut group.value.groups);
+    group.json["groups"] = Value::Null;
+    groups.push(group);
+    for subgroup in subgroups {
+        flatten(subgroup, groups);
     }
 }
 
 async fn show(Show { marathon, json, id }: Show) -> Result<ExitCode> {
     let marathon = marathon.client()?;
     if json {
-        Output::new(true).value(&marathon.get(format!("groups/{id}")).await?)?;
+        Output::new(true).value(&marathon.get::<Value>(format!("groups/{id}")).await?)?;
         return Ok(ExitCode::SUCCESS);
     }
     // Asked first, for the list of a group that is not there is empty.
     marathon.ask(Request::get(format!("groups/{id}")).with("embed", "none")).await?;
-    let apps: Vec<App> = app::all(&marathon, &marathon.get(format!("apps/{id}/*")).await?["*"]).await?;
+    let apps = app::fetch_list(&marathon, &format!("apps/{id}/*")).await?;
     Output::new(false).list(&apps)?;
     Ok(ExitCode::SUCCESS)
 }
@@ -263,7 +260,7 @@ mod tests {
             {"id": "/a", "apps": [app(1), app(2)], "groups": [{"id": "/a/b", "dependencies": ["/c"]}]},
         ]});
         let mut groups = Vec::new();
-        flatten(root, &mut groups);
+        flatten(serde_json::from_value(root).unwrap(), &mut groups);
         let cells: Vec<Vec<String>> = groups.iter().map(Listed::cells).collect();
         assert_eq!(cells[1][..4], ["/a", "2", "0", "3/4"]);
         assert_eq!((cells.len(), cells[2][5].as_str()), (3, "/c"));

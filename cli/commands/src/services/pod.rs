@@ -2,9 +2,9 @@
 
 use super::{
     app::{self, describe},
-    client::{MarathonOption, Request},
+    client::{Marathon, MarathonOption, Request},
     deployment::wait::ChangeOptions,
-    explanations,
+    explanations::{self, Explained},
     ids::Id,
     lists::{self, ListOptions},
     versions::{self, Kind},
@@ -12,6 +12,11 @@ use super::{
 use crate::output::{self, Listed, Output};
 use anyhow::Result;
 use clap::{Args, Subcommand};
+use marathon_lite_api::{
+    WithJson,
+    explanations::Explanation,
+    pods::{ContainerStatus, InstanceStatus, PodStatus},
+};
 use reqwest::Method;
 use serde_json::Value;
 use std::process::ExitCode;
@@ -59,64 +64,50 @@ struct Named {
     id: Id,
 }
 
-/// A pod and how it does, as the server shows it.
-struct Pod(Value);
+const INSTANCE_COLUMNS: [&str; 5] = ["instance", "state", "host", "since", "containers"];
 
-/// An instance of a pod.
-struct Instance(Value);
-
-impl Listed for Pod {
+impl Listed for Explained<PodStatus> {
     const COLUMNS: &'static [&'static str] = &["pod", "state", "#instances", "changed", "containers", "restarts"];
 
     fn cells(&self) -> Vec<String> {
-        let pod = &self.0;
-        let spec = &self.0["spec"];
-        let instances = pod["instances"].as_array().cloned().unwrap_or_default();
-        let stable = instances.iter().filter(|instance| instance["status"] == "STABLE").count();
-        let containers = spec["containers"].as_array().into_iter().flatten().filter_map(|one| one["name"].as_str());
+        let pod = &self.listed.value;
+        let state = if self.explanation.is_crash_loop() { "RESTARTING" } else { &pod.status };
+        let stable = pod.instances.iter().filter(|instance| instance.is_stable()).count();
+        let containers: Vec<&str> = pod.spec.containers.iter().map(|container| container.name.as_str()).collect();
         vec![
-            pod["id"].as_str().unwrap_or_default().to_owned(),
-            if explanations::is_loop(pod) { "RESTARTING" } else { pod["status"].as_str().unwrap_or_default() }
-                .to_owned(),
-            format!("{stable}/{}", spec["scaling"]["instances"].as_u64().unwrap_or(1)),
-            app::since(&spec["version"]),
-            containers.collect::<Vec<_>>().join(","),
-            explanations::restarts(pod),
+            pod.id.clone(),
+            state.to_owned(),
+            format!("{stable}/{}", pod.spec.instances()),
+            app::since(&pod.spec.version),
+            containers.join(","),
+            explanations::restarts(&self.explanation),
         ]
     }
 
     fn json(&self) -> Value {
-        self.0.clone()
+        self.listed.json.clone()
     }
 }
 
-impl Listed for Instance {
-    const COLUMNS: &'static [&'static str] = &["instance", "state", "host", "since", "containers"];
-
-    fn cells(&self) -> Vec<String> {
-        let text = |key: &str| self.0[key].as_str().unwrap_or("-").to_owned();
-        let container = |container: &Value| {
-            let part = |key: &str| container[key].as_str().unwrap_or_default().replace("TASK_", "");
-            format!("{} {}", part("name"), part("status"))
-        };
-        let containers = self.0["containers"].as_array().into_iter().flatten().map(container);
-        let since = app::since(&self.0["statusSince"]);
-        vec![text("id"), text("status"), text("agentHostname"), since, containers.collect::<Vec<_>>().join(", ")]
-    }
-
-    fn json(&self) -> Value {
-        self.0.clone()
-    }
+fn instance_cells(instance: &InstanceStatus) -> Vec<String> {
+    let with_state =
+        |container: &ContainerStatus| format!("{} {}", container.name, container.status.replace("TASK_", ""));
+    let containers: Vec<String> = instance.containers.iter().map(with_state).collect();
+    vec![
+        instance.id.clone(),
+        instance.status.clone(),
+        instance.agent_hostname.as_deref().unwrap_or("-").to_owned(),
+        app::since(&instance.status_since),
+        containers.join(", "),
+    ]
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     match options.action {
         Action::List(options) => {
-            let fetch = async |marathon: &super::client::Marathon| {
-                let all = marathon.get("pods::status").await?;
-                let mut pods: Vec<Pod> = all.as_array().into_iter().flatten().cloned().map(Pod).collect();
-                explanations::add_to(marathon, &mut pods.iter_mut().map(|Pod(pod)| pod).collect::<Vec<_>>()).await?;
-                Ok(pods)
+            let fetch = async |marathon: &Marathon| {
+                let pods: Vec<WithJson<PodStatus>> = marathon.get("pods::status").await?;
+                explanations::add_to(marathon, pods, |pod| &pod.id).await
             };
             lists::show(&options, fetch).await
         }
@@ -133,14 +124,13 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 
 async fn show(Show { marathon, json, id }: Show) -> Result<ExitCode> {
     let marathon = marathon.client()?;
-    let pod = marathon.get(format!("pods/{id}::status")).await?;
+    let pod: WithJson<PodStatus> = marathon.get(format!("pods/{id}::status")).await?;
     if json {
-        Output::new(true).value(&pod)?;
+        Output::new(true).value(&pod.json)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let explanation = marathon.get(format!("explain/{id}")).await?;
-    let instances = pod["instances"].as_array().into_iter().flatten().cloned().map(Instance).collect::<Vec<_>>();
+    let explanation: Explanation = marathon.get(format!("explain/{id}")).await?;
     output::text(&format!("{}\n", describe(&explanation)))?;
-    Output::new(false).list(&instances)?;
+    output::text(&output::table(&INSTANCE_COLUMNS, pod.value.instances.iter().map(instance_cells)))?;
     Ok(ExitCode::SUCCESS)
 }

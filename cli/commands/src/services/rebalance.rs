@@ -7,9 +7,12 @@ use super::{
 use crate::output::{self, Output};
 use anyhow::Result;
 use clap::Args;
+use marathon_lite_api::{
+    WithJson,
+    rebalance::{Move, RebalancePlan},
+};
 use proto_types::wording::count;
 use reqwest::Method;
-use serde_json::Value;
 use std::process::ExitCode;
 
 #[derive(Debug, Args)]
@@ -43,28 +46,26 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     let request = Request::new(Method::POST, route).with("maxPerHour", max_per_hour).with("dryRun", dry_run);
-    let plan = marathon.ask(request).await?.body;
+    let plan: WithJson<RebalancePlan> = marathon.fetch(request).await?;
     if json {
-        Output::new(true).value(&plan)?;
+        Output::new(true).value(&plan.json)?;
     } else {
-        output::text(&describe(&plan, dry_run))?;
+        output::text(&describe(&plan.value, dry_run))?;
     }
     Ok(ExitCode::SUCCESS)
 }
 
-fn describe(plan: &Value, dry_run: bool) -> String {
-    let list = |key: &str| plan[key].as_array().map_or(&[][..], Vec::as_slice);
-    let text = |one: &Value, key: &str| one[key].as_str().unwrap_or_default().to_owned();
-    let moves = list("moves");
+fn describe(plan: &RebalancePlan, dry_run: bool) -> String {
+    let moves = &plan.moves;
     let mut lines = Vec::new();
     if !moves.is_empty() {
-        let rows = moves.iter().map(|one| ["id", "from", "to", "task"].map(|key| text(one, key)).to_vec());
+        let rows = moves.iter().cloned().map(|Move { id, from, to, task, .. }| vec![id, from, to, task]);
         lines.push(output::table(&["app", "from", "to", "instance"], rows));
     }
-    lines.extend(list("skipped").iter().map(|one| format!("{} stays: {}", text(one, "id"), text(one, "reason"))));
-    let more = if plan["more"] == true { "more than " } else { "" };
+    lines.extend(plan.skipped.iter().map(|skipped| format!("{} stays: {}", skipped.id, skipped.reason)));
+    let more = if plan.more { "more than " } else { "" };
     let instances = count(moves.len() as u64, "instance");
-    let limit = &plan["maxPerHour"];
+    let limit = plan.max_per_hour;
     lines.push(match (moves.is_empty(), dry_run) {
         (true, _) => "nothing to move: no instance has a better agent with room for it".to_owned(),
         (false, true) => format!("{more}{instances} would move, at most {limit} per hour"),
@@ -84,10 +85,10 @@ mod tests {
     fn a_plan_names_what_moves_and_what_stays() {
         let plan = json!({"moves": [{"id": "/web", "task": "web.1", "from": "a", "to": "b"}], "maxPerHour": 6,
                           "skipped": [{"id": "/db", "reason": "it has persistent volumes"}]});
-        let text = describe(&plan, true);
+        let text = describe(&serde_json::from_value(plan).unwrap(), true);
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines[1].split_whitespace().collect::<Vec<_>>(), ["/web", "a", "b", "web.1"]);
         assert_eq!(lines[2..], ["/db stays: it has persistent volumes", "1 instance would move, at most 6 per hour"]);
-        assert!(describe(&json!({"moves": []}), false).starts_with("nothing to move"));
+        assert!(describe(&RebalancePlan::default(), false).starts_with("nothing to move"));
     }
 }

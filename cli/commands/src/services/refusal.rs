@@ -24,6 +24,8 @@ pub enum Refusal {
     },
     #[error("the connection to marathon-lite broke ({0}); the change may or may not have been made")]
     Broken(String),
+    #[error("cannot read the answer to /v2/{route} ({why}); check that --marathon names marathon-lite")]
+    Unreadable { route: String, why: String },
     #[error("{}", list(.0))]
     Invalid(Vec<Problem>),
     /// At least one of the problems is a field that the server does not know.

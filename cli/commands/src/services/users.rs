@@ -8,6 +8,7 @@ use super::{
 use crate::output;
 use access::{NOBODY, OWNER};
 use anyhow::{Result, bail};
+use marathon_lite_api::{Definition, apps::AppList, pods::Pod};
 use proffer_framework::operator::v1::{SetGroupUserRequest, owner_service_client::OwnerServiceClient};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -32,99 +33,88 @@ enum Move {
 }
 
 impl Move {
+    fn with_user(definition: &Definition, user: &'static str) -> Self {
+        match definition {
+            Definition::App(app) => {
+                Self::App(Request::new(Method::PATCH, format!("apps/{}", app.id)).json(json!({"user": user})))
+            }
+            Definition::Pod(_) => Self::Pod(user),
+        }
+    }
+
     async fn request(self, marathon: &Marathon, id: &str) -> Result<Request> {
         let user = match self {
             Self::App(request) => return Ok(request),
             Self::Pod(user) => user,
         };
-        let mut pod = marathon.get(&format!("pods/{id}")).await?;
+        let mut pod: Value = marathon.get(&format!("pods/{id}")).await?;
         pod["user"] = user.into();
         pod.as_object_mut().map(|pod| pod.remove("version"));
         Ok(Request::new(Method::PUT, format!("pods/{id}")).json(pod))
     }
 }
 
-/// An app or pod as marathon-lite shows it.
-struct Definition {
-    is_pod: bool,
-    json: Value,
+/// The definitions of all apps and pods.
+async fn definitions(marathon: &Marathon) -> Result<Vec<Definition>> {
+    let AppList { apps } = marathon.get("apps").await?;
+    let pods: Vec<Pod> = marathon.get("pods").await?;
+    let apps = apps.into_iter().map(|app| Definition::from(app.value));
+    Ok(apps.chain(pods.into_iter().map(Definition::from)).collect())
 }
 
-impl Definition {
-    async fn all(marathon: &Marathon) -> Result<Vec<Self>> {
-        let apps = marathon.get("apps").await?["apps"].take();
-        let pods = marathon.get("pods").await?;
-        let each =
-            |list: Value, is_pod| list.as_array().cloned().into_iter().flatten().map(move |json| Self { is_pod, json });
-        Ok(each(apps, false).chain(each(pods, true)).collect())
-    }
+fn user_of(definition: &Definition) -> &str {
+    definition.user().unwrap_or(NOBODY)
+}
 
-    fn id(&self) -> &str {
-        self.json["id"].as_str().unwrap_or_default()
-    }
+/// Whether it mounts files whose owner the agent does not change. A relative path may name its persistent volume.
+fn mounts_host(definition: &Definition) -> bool {
+    let volumes = definition.volumes();
+    let is_persistent = |path: &String| {
+        volumes.iter().any(|volume| volume.container_path.as_ref() == Some(path) && volume.persistent.is_some())
+    };
+    let docker = match definition {
+        Definition::App(app) => app.docker(),
+        Definition::Pod(_) => None,
+    };
+    let mut parameters = docker.into_iter().flat_map(|docker| &docker.parameters);
+    volumes.iter().filter_map(|volume| volume.host_path.as_ref()).any(|path| !is_persistent(path))
+        || volumes.iter().any(|volume| volume.external.is_some())
+        || parameters.any(|parameter| matches!(parameter.key.as_str(), "volume" | "v" | "mount"))
+}
 
-    fn user(&self) -> &str {
-        self.json["user"].as_str().unwrap_or(NOBODY)
-    }
-
-    fn volumes(&self) -> impl Iterator<Item = &Value> + Clone {
-        let volumes = if self.is_pod { &self.json["volumes"] } else { &self.json["container"]["volumes"] };
-        volumes.as_array().into_iter().flatten()
-    }
-
-    /// Whether it mounts files whose owner the agent does not change. A relative path may name its persistent volume.
-    fn mounts_host(&self) -> bool {
-        let is_persistent =
-            |path: &Value| self.volumes().any(|one| one["containerPath"] == *path && one["persistent"].is_object());
-        let mut paths = self.volumes().map(|volume| &volume[if self.is_pod { "host" } else { "hostPath" }]);
-        let mut parameters = self.json["container"]["docker"]["parameters"].as_array().into_iter().flatten();
-        paths.any(|path| path.is_string() && !is_persistent(path))
-            || self.volumes().any(|volume| volume["external"].is_object())
-            || parameters.any(|one| ["volume", "v", "mount"].iter().any(|key| one["key"] == *key))
-    }
-
-    fn runs_once(&self) -> bool {
-        self.json["runOnce"] == true || self.json["labels"]["PROFFER_RUN_ONCE"].is_string()
-    }
-
-    fn with_user(&self, user: &'static str) -> Move {
-        let patch = || Request::new(Method::PATCH, format!("apps/{}", self.id())).json(json!({ "user": user }));
-        if self.is_pod { Move::Pod(user) } else { Move::App(patch()) }
-    }
-
-    /// Why it does not move from `nobody` to its group's id by itself.
-    fn obstacle(&self, keep: &[Id]) -> Option<String> {
-        let user = self.user();
-        let why = match () {
-            () if keep.iter().any(|id| id.to_string() == self.id()) => "as --keep says",
-            () if user != NOBODY => "which it names",
-            () if self.mounts_host() => "because it mounts files of the agents",
-            () if self.runs_once() => "because it would run again",
-            () => return None,
-        };
-        let has_data =
-            self.volumes().next().is_some() || self.json["secrets"].as_object().is_some_and(|all| !all.is_empty());
-        let warning = if user == NOBODY && has_data { ", and every user can read its secrets and volumes" } else { "" };
-        Some(format!("keeps the user {user}, {why}{warning}; the user {OWNER} moves it"))
-    }
+/// Why it does not move from `nobody` to its group's id by itself.
+fn obstacle(definition: &Definition, keep: &[Id]) -> Option<String> {
+    let user = user_of(definition);
+    let why = match () {
+        () if keep.iter().any(|id| id.to_string() == definition.id()) => "as --keep says",
+        () if user != NOBODY => "which it names",
+        () if mounts_host(definition) => "because it mounts files of the agents",
+        () if definition.runs_once() => "because it would run again",
+        () => return None,
+    };
+    let has_data = !definition.volumes().is_empty() || definition.has_secrets();
+    let warning = if user == NOBODY && has_data { ", and every user can read its secrets and volumes" } else { "" };
+    Some(format!("keeps the user {user}, {why}{warning}; the user {OWNER} moves it"))
 }
 
 impl Plan {
     /// What changes if owners get their own ids, or lose them.
     pub(crate) async fn of_switch(marathon: &Marathon, is_separate: bool, keep: &[Id]) -> Result<Self> {
-        let all = Definition::all(marathon).await?;
-        if let Some(unknown) = keep.iter().find(|id| all.iter().all(|one| one.id() != id.to_string())) {
+        let definitions = definitions(marathon).await?;
+        if let Some(unknown) =
+            keep.iter().find(|id| definitions.iter().all(|definition| definition.id() != id.to_string()))
+        {
             return Err(crate::usage(format!("--keep: there is no app or pod {unknown}")));
         }
         let mut plan = Self::default();
-        for one in all.iter().filter(|one| (one.user() == OWNER) != is_separate) {
-            let id = one.id().to_owned();
-            match one.obstacle(keep) {
-                None => plan.moves.push((id, one.with_user(OWNER))),
+        for definition in definitions.iter().filter(|definition| (user_of(definition) == OWNER) != is_separate) {
+            let id = definition.id().to_owned();
+            match obstacle(definition, keep) {
+                None => plan.moves.push((id, Move::with_user(definition, OWNER))),
                 Some(why) if is_separate => plan.stays.push((id, why)),
                 // The master gives it `nobody` at its next start.
-                Some(_) if one.runs_once() || keep.iter().any(|kept| kept.to_string() == id) => {}
-                Some(_) => plan.moves.push((id, one.with_user(NOBODY))),
+                Some(_) if definition.runs_once() || keep.iter().any(|kept| kept.to_string() == id) => {}
+                Some(_) => plan.moves.push((id, Move::with_user(definition, NOBODY))),
             }
         }
         Ok(plan)
@@ -160,7 +150,7 @@ impl Plan {
 
 /// Runs the apps and pods of a group that name no user of their own as this account.
 pub(super) async fn set_group_user(wait: &WaitOptions, group: &Id, user: &str) -> Result<ExitCode> {
-    let all = Definition::all(&wait.marathon.client()?).await?;
+    let definitions = definitions(&wait.marathon.client()?).await?;
     let request = &SetGroupUserRequest { path: group.to_string(), unix_user: user.to_owned() };
     let mut operator = wait.marathon.operator()?;
     operator
@@ -168,10 +158,10 @@ pub(super) async fn set_group_user(wait: &WaitOptions, group: &Id, user: &str) -
         .await?;
     let mut plan = Plan::default();
     let prefix = format!("{group}/");
-    for one in all.iter().filter(|one| format!("{}/", one.id()).starts_with(&prefix)) {
-        let id = one.id().to_owned();
-        match one.user() {
-            OWNER if one.is_pod || one.runs_once() => {
+    for definition in definitions.iter().filter(|definition| format!("{}/", definition.id()).starts_with(&prefix)) {
+        let id = definition.id().to_owned();
+        match user_of(definition) {
+            OWNER if definition.is_pod() || definition.runs_once() => {
                 plan.stays.push((id, "gets the new user at its next start".into()))
             }
             OWNER => plan.moves.push((id.clone(), Move::App(Request::new(Method::POST, format!("apps/{id}/restart"))))),
@@ -188,7 +178,7 @@ mod tests {
 
     #[test]
     fn only_apps_whose_files_the_agent_hands_over_move() {
-        let obstacle = |json: Value| Definition { is_pod: false, json }.obstacle(&[]);
+        let obstacle = |json: Value| obstacle(&Definition::App(serde_json::from_value(json).unwrap()), &[]);
         let mounting =
             |volumes: Value| obstacle(json!({"id": "/a", "user": "nobody", "container": {"volumes": volumes}}));
         let persistent = json!({"containerPath": "data", "persistent": {"size": 1}});

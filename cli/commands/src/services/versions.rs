@@ -11,20 +11,20 @@ use super::{
 use crate::output::{Listed, Output};
 use anyhow::Result;
 use clap::Args;
+use marathon_lite_api::{
+    apps::{AppVersions, SingleApp},
+    deployments::DeploymentStatus,
+    explanations::Explanation,
+    plans::{PlannedChange, RollbackPlan},
+};
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, process::ExitCode};
 
+pub(super) use marathon_lite_api::plans::Kind;
+
 /// `sha256:` and twelve digits, as Docker shortens ids.
 const SHORT_DIGEST_CHARS: usize = 19;
-
-/// What has versions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
-    App,
-    Pod,
-    Group,
-}
 
 /// What lists of versions take.
 #[derive(Debug, Args)]
@@ -111,44 +111,46 @@ impl Listed for Version {
     }
 }
 
-impl Kind {
-    const fn path(self) -> &'static str {
-        match self {
-            Self::App => "apps",
-            Self::Pod => "pods",
-            Self::Group => "groups",
+/// The route of an app, pod or group.
+fn route(kind: Kind, id: &Id) -> String {
+    format!("{}s/{id}", kind.name())
+}
+
+async fn history(marathon: &Marathon, kind: Kind, id: &Id) -> Result<History, Refusal> {
+    let route = route(kind, id);
+    let versions_route = format!("{route}/versions");
+    let names: Vec<String> = match kind {
+        Kind::App => marathon.get::<AppVersions>(versions_route).await?.versions,
+        Kind::Pod | Kind::Group => marathon.get(versions_route).await?,
+    };
+    let current = match kind {
+        // An app that was rolled back has its old version again.
+        Kind::App => marathon.get::<SingleApp>(route).await?.app.value.version,
+        Kind::Pod | Kind::Group => names.first().cloned().unwrap_or_default(),
+    };
+    Ok(History { names, current, failed: failed_versions(marathon).await? })
+}
+
+/// The versions whose deployments have failed.
+async fn failed_versions(marathon: &Marathon) -> Result<BTreeSet<String>, Refusal> {
+    let ended: Vec<DeploymentStatus> = match marathon.fetch(Request::get("deployments").with("ended", true)).await {
+        // A real Marathon ignores the flag, and lists its running deployments, which have no state.
+        Err(Refusal::Unreadable { .. }) => Vec::new(),
+        answer => answer?,
+    };
+    let mut versions = BTreeSet::new();
+    for status in ended {
+        if let DeploymentStatus::Failed(failed) = status {
+            versions.insert(failed.version);
         }
     }
+    Ok(versions)
+}
 
-    const fn name(self) -> &'static str {
-        match self {
-            Self::App => "app",
-            Self::Pod => "pod",
-            Self::Group => "group",
-        }
-    }
-
-    async fn history(self, marathon: &Marathon, id: &Id) -> Result<History, Refusal> {
-        let body = marathon.get(format!("{}/{id}/versions", self.path())).await?;
-        let versions = if self == Self::App { &body["versions"] } else { &body };
-        let names: Vec<String> =
-            versions.as_array().into_iter().flatten().filter_map(|one| one.as_str().map(str::to_owned)).collect();
-        let current = match self {
-            // An app that was taken back has its old version again.
-            Self::App => marathon.get(format!("apps/{id}")).await?["app"]["version"].as_str().map(str::to_owned),
-            Self::Pod | Self::Group => names.first().cloned(),
-        };
-        let ended = marathon.ask(Request::get("deployments").with("ended", true)).await?.body;
-        let failed = ended.as_array().into_iter().flatten().filter(|one| one["state"] == "failed");
-        let failed = failed.filter_map(|one| one["version"].as_str().map(str::to_owned)).collect();
-        Ok(History { names, current: current.unwrap_or_default(), failed })
-    }
-
-    async fn definition(self, marathon: &Marathon, id: &Id, version: &str) -> Result<Value, Refusal> {
-        let mut definition = marathon.get(format!("{}/{id}/versions/{version}", self.path())).await?;
-        define_pods(&mut definition);
-        Ok(definition)
-    }
+async fn definition(marathon: &Marathon, kind: Kind, id: &Id, version: &str) -> Result<Value, Refusal> {
+    let mut definition = marathon.get(format!("{}/versions/{version}", route(kind, id))).await?;
+    define_pods(&mut definition);
+    Ok(definition)
 }
 
 /// Groups show how their pods do; the definition of each is in there.
@@ -156,35 +158,40 @@ fn define_pods(group: &mut Value) {
     for pod in group["pods"].as_array_mut().into_iter().flatten() {
         *pod = pod["spec"].take();
     }
-    group["groups"].as_array_mut().into_iter().flatten().for_each(define_pods);
+    for subgroup in group["groups"].as_array_mut().into_iter().flatten() {
+        define_pods(subgroup);
+    }
 }
 
 pub(super) async fn list(options: Options, kind: Kind) -> Result<ExitCode> {
     let marathon = options.marathon.client()?;
     let id = options.id;
-    let history = kind.history(&marathon, &id).await?;
+    let history = history(&marathon, kind, &id).await?;
     let mut definitions = Vec::with_capacity(history.names.len());
     for name in &history.names {
-        definitions.push(kind.definition(&marathon, &id, name).await?);
+        definitions.push(definition(&marathon, kind, &id, name).await?);
     }
-    let explained = match kind {
-        Kind::Group => Value::Null,
-        Kind::App | Kind::Pod => marathon.ask(Request::get(format!("explain/{id}")).with("images", true)).await?.body,
+    let images_by_version = match kind {
+        Kind::Group => None,
+        Kind::App | Kind::Pod => {
+            marathon.fetch::<Explanation>(Request::get(format!("explain/{id}")).with("images", true)).await?.images
+        }
     };
     let version = |(index, name): (usize, &String)| {
-        let images = serde_json::from_value(explained["images"][name].clone()).unwrap_or_default();
+        let images = images_by_version.as_ref().and_then(|images| images.get(name)).cloned().unwrap_or_default();
         let before = definitions.get(index + 1);
         let changes = before.map(|before| differences(before, &definitions[index]));
         Version { name: name.clone(), state: history.state(name), images, changes }
     };
     let mut versions: Vec<Version> = history.names.iter().enumerate().map(version).collect();
     // A group has a version for each change of anything, also elsewhere.
-    let mut earlier_images = versions.iter().skip(1).map(|one| one.images.clone()).collect::<Vec<_>>().into_iter();
-    versions.retain(|one| {
-        let has_other_images = earlier_images.next().is_some_and(|earlier| earlier != one.images);
+    let mut earlier_images =
+        versions.iter().skip(1).map(|version| version.images.clone()).collect::<Vec<_>>().into_iter();
+    versions.retain(|version| {
+        let has_other_images = earlier_images.next().is_some_and(|earlier| earlier != version.images);
         has_other_images
-            || one.state == State::Current
-            || one.changes.as_ref().is_none_or(|changes| !changes.is_empty())
+            || version.state == State::Current
+            || version.changes.as_ref().is_none_or(|changes| !changes.is_empty())
     });
     Output::new(options.json).list(&versions)?;
     Ok(ExitCode::SUCCESS)
@@ -193,14 +200,16 @@ pub(super) async fn list(options: Options, kind: Kind) -> Result<ExitCode> {
 pub(super) async fn roll_back(Rollback { change, dry_run, id, to }: Rollback, kind: Kind) -> Result<ExitCode> {
     let marathon = change.wait.marathon.client()?;
     // The route below takes any kind.
-    marathon.get(format!("{}/{id}", kind.path())).await?;
+    marathon.require(route(kind, &id)).await?;
     let (request, planned) = match plan_rollback(&marathon, kind, &id, to.as_deref()).await {
         Err(Refusal::UnknownRoute) if kind != Kind::Pod => plan_for_old_server(&marathon, kind, &id, to).await?,
         other => other?,
     };
-    let changes = plan::changes_with_volumes(&marathon, &planned["changes"]).await?;
-    changes.iter().for_each(|change| eprintln!("{change}"));
-    notes::print(&planned);
+    let changes = plan::changes_with_volumes(&marathon, &planned.changes).await?;
+    for change in &changes {
+        eprintln!("{change}");
+    }
+    notes::print(&planned.notes);
     if dry_run {
         return Ok(ExitCode::SUCCESS);
     }
@@ -209,37 +218,39 @@ pub(super) async fn roll_back(Rollback { change, dry_run, id, to }: Rollback, ki
         Kind::App | Kind::Pod => vec![id.to_string()],
     };
     let result = if changes.is_empty() { "already matches" } else { "is rolled back to" };
-    let version = planned["version"].as_str().unwrap_or_default();
+    let version = planned.version.as_deref().unwrap_or_default();
     change.submit(request, &running, &format!("{} {id} {result} version {version}", kind.name())).await
 }
 
-/// The request for a rollback, and its `version` and `changes`.
+/// The request for a rollback, and its plan.
 async fn plan_rollback(
     marathon: &Marathon,
     kind: Kind,
     id: &Id,
     to: Option<&str>,
-) -> Result<(Request, Value), Refusal> {
+) -> Result<(Request, RollbackPlan), Refusal> {
     let request = Request::new(Method::POST, format!("rollback/{id}"));
     // The server only knows the working releases of apps and pods.
     let searches = kind == Kind::Group && to.is_none();
     let candidates: Vec<Request> = match to {
         Some(version) => vec![request.clone().with("version", version)],
-        None if searches => {
-            kind.history(marathon, id).await?.before().map(|one| request.clone().with("version", one)).collect()
-        }
+        None if searches => history(marathon, kind, id)
+            .await?
+            .before()
+            .map(|version| request.clone().with("version", version))
+            .collect(),
         None => vec![request.clone()],
     };
     for candidate in candidates {
-        let planned = marathon.ask(candidate.with("dryRun", true)).await?.body;
+        let planned: RollbackPlan = marathon.fetch(candidate.with("dryRun", true)).await?;
         // A version also contains the failed releases of earlier deployments.
-        let has_worked = planned["unproven"].as_array().is_none_or(Vec::is_empty);
-        if !searches || (has_worked && !plan::changes(&planned["changes"]).is_empty()) {
-            return Ok((request.with("version", planned["version"].as_str().unwrap_or_default()), planned));
+        let has_worked = planned.unproven.is_empty();
+        if !searches || (has_worked && !plan::changes(&planned.changes).is_empty()) {
+            return Ok((request.with("version", planned.version.as_deref().unwrap_or_default()), planned));
         }
         if has_worked {
             // The notes name the apps that it would skip.
-            notes::print(&planned);
+            notes::print(&planned.notes);
         }
     }
     Err(no_earlier_version(kind, id))
@@ -251,16 +262,19 @@ async fn plan_for_old_server(
     kind: Kind,
     id: &Id,
     to: Option<String>,
-) -> Result<(Request, Value), Refusal> {
-    let history = kind.history(marathon, id).await?;
-    let before = kind.definition(marathon, id, &history.current).await?;
+) -> Result<(Request, RollbackPlan), Refusal> {
+    let history = history(marathon, kind, id).await?;
+    let before = definition(marathon, kind, id, &history.current).await?;
     for version in to.as_deref().into_iter().chain(history.before()) {
-        let after = kind.definition(marathon, id, version).await?;
+        let after = definition(marathon, kind, id, version).await?;
         if to.is_some() || without_counts(&after) != without_counts(&before) {
             eprintln!("proffer: warning: this older marathon-lite also rolls back instances and secrets");
-            let request = Request::new(Method::PUT, format!("{}/{id}", kind.path())).json(json!({"version": version}));
-            let change = json!({(kind.name()): id.to_string(), "before": before, "after": after});
-            return Ok((request, json!({"version": version, "changes": [change]})));
+            let request = Request::new(Method::PUT, route(kind, id)).json(json!({"version": version}));
+            let changes = vec![PlannedChange::new(kind, id.to_string(), Some(before), Some(after))];
+            return Ok((
+                request,
+                RollbackPlan { version: Some(version.to_owned()), changes, ..RollbackPlan::default() },
+            ));
         }
     }
     Err(no_earlier_version(kind, id))

@@ -4,62 +4,22 @@ use crate::services::{
     client::{Marathon, Request},
     refusal::Refusal,
 };
+use marathon_lite_api::volumes::{AppVolume, AppVolumes};
 use proto_types::{refusal_code::RefusalCode, wording::span};
 use reqwest::Method;
-use serde::Deserialize;
 use std::time::Duration;
 
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct AppVolumes {
-    pub(crate) retention_seconds: u64,
-    pub(crate) volumes: Vec<AppVolume>,
-}
-
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct AppVolume {
-    pub(crate) name: String,
-    pub(crate) reservation: String,
-    pub(crate) agent_id: String,
-    pub(crate) host: String,
-    pub(crate) app: String,
-    pub(crate) earlier_apps: Vec<String>,
-    pub(crate) path: String,
-    pub(crate) size_mib: u64,
-    pub(crate) state: String,
-    pub(crate) expires_in_seconds: Option<u64>,
-}
-
-impl AppVolume {
-    pub(crate) fn state_text(&self) -> String {
-        match self.expires_in_seconds {
-            Some(seconds) => format!("{}, expires in {}", self.state, span(Duration::from_secs(seconds))),
-            None => self.state.clone(),
-        }
+/// A volume's state, with the time until it expires.
+pub(super) fn state_text(volume: &AppVolume) -> String {
+    match volume.expires_in_seconds {
+        Some(seconds) => format!("{}, expires in {}", volume.state, span(Duration::from_secs(seconds))),
+        None => volume.state.clone(),
     }
-
-    /// Whether an instance of its app has it, or will get it.
-    pub(super) fn is_attached(&self) -> bool {
-        matches!(self.state.as_str(), "attached" | "in use" | "waiting" | "unmounted")
-    }
-
-    /// Whether its app can get it without a command.
-    pub(crate) fn is_usable(&self) -> bool {
-        !matches!(self.state.as_str(), "detached" | "removing")
-    }
-}
-
-/// Every route answers with volumes: all of them, or those that it has changed.
-pub(super) async fn ask(marathon: &Marathon, request: Request) -> Result<AppVolumes, Refusal> {
-    let unreadable =
-        |error| Refusal::Other { code: RefusalCode::Failed, message: format!("cannot read the volumes: {error}") };
-    serde_json::from_value(marathon.ask(request).await?.body).map_err(unreadable)
 }
 
 /// None: the server is older than 0.4, and keeps no volumes.
 pub(crate) async fn read(marathon: &Marathon) -> Result<Option<AppVolumes>, Refusal> {
-    match ask(marathon, Request::get("volumes")).await {
+    match marathon.get("volumes").await {
         // The gate may refuse a route that it does not know.
         Err(Refusal::NotFound(_) | Refusal::UnknownRoute | Refusal::Other { code: RefusalCode::Forbidden, .. }) => {
             Ok(None)

@@ -7,8 +7,8 @@ use crate::services::{
 };
 use anyhow::Result;
 use clap::Args;
+use marathon_lite_api::volumes::{AppVolumes, VolumeRequest};
 use reqwest::Method;
-use serde_json::{Value, json};
 use std::process::ExitCode;
 
 /// A volume of an app.
@@ -33,32 +33,32 @@ pub(crate) struct Options {
 }
 
 pub(crate) async fn attach(Options { target, app, replace }: Options) -> Result<ExitCode> {
-    change(&target, "attach", json!({"app": app.to_string(), "replace": replace})).await
+    change(&target, "attach", VolumeRequest { app: Some(app.to_string()), replace, ..VolumeRequest::default() }).await
 }
 
 pub(crate) async fn detach(target: Target) -> Result<ExitCode> {
-    change(&target, "detach", json!({})).await
+    change(&target, "detach", VolumeRequest::default()).await
 }
 
 pub(crate) async fn keep(target: Target) -> Result<ExitCode> {
-    change(&target, "keep", json!({})).await
+    change(&target, "keep", VolumeRequest::default()).await
 }
 
-async fn change(Target { cluster, named }: &Target, action: &str, mut body: Value) -> Result<ExitCode> {
+async fn change(Target { cluster, named }: &Target, action: &str, mut body: VolumeRequest) -> Result<ExitCode> {
     let marathon = cluster.client()?;
     let mut volumes = with_apps(cluster.operator()?.volumes().await?, &marathon).await;
     // If two agents have the name, it means the volume that marathon-lite uses.
-    if named.agent.is_none() && volumes.iter().any(|one| one.record.id == named.name && one.of_app.is_some()) {
-        volumes.retain(|one| one.of_app.is_some());
+    if named.agent.is_none() && volumes.iter().any(|volume| volume.record.id == named.name && volume.of_app.is_some()) {
+        volumes.retain(|volume| volume.of_app.is_some());
     }
     let record = named.choose(volumes)?.record;
-    body["agentId"] = record.agent_id.into();
+    body.agent_id = record.agent_id;
     let request = Request::new(Method::POST, format!("volumes/{}/{action}", record.id)).json(body);
-    for one in apps::ask(&marathon, request).await?.volumes {
-        let path = if one.path.is_empty() { String::new() } else { format!("; its path is {}", one.path) };
-        eprintln!("volume {} of {} is {}{path}", one.name, one.app, one.state_text());
-        if action == "attach" && one.state == "kept" {
-            eprintln!("{} does not exist yet; it gets the volume when you deploy it", one.app);
+    for volume in marathon.fetch::<AppVolumes>(request).await?.volumes {
+        let path = if volume.path.is_empty() { String::new() } else { format!("; its path is {}", volume.path) };
+        eprintln!("volume {} of {} is {}{path}", volume.name, volume.app, apps::state_text(&volume));
+        if action == "attach" && volume.is_kept() {
+            eprintln!("{} does not exist yet; it gets the volume when you deploy it", volume.app);
         }
     }
     Ok(ExitCode::SUCCESS)

@@ -12,9 +12,9 @@ use crate::{
 };
 use anyhow::{Context, Result};
 use clap::Args;
+use marathon_lite_api::volumes::{AppVolumes, VolumeRequest};
 use proto_types::refusal_code::RefusalCode;
 use reqwest::Method;
-use serde_json::json;
 use std::{process::ExitCode, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -36,11 +36,12 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(Options { cluster, app, agent }: Options) -> Result<ExitCode> {
     let agent = find_agents(&mut cluster.operator()?, &[agent]).await?.pop().context("no agent was named")?;
-    let request = Request::new(Method::POST, "volumes").json(json!({"app": app.to_string(), "agentId": agent.id}));
+    let body = VolumeRequest { agent_id: agent.id, app: Some(app.to_string()), replace: None };
+    let request = Request::new(Method::POST, "volumes").json(body);
     let marathon = cluster.client()?;
     let deadline = Instant::now() + RETRY_FOR;
     let created = loop {
-        match apps::ask(&marathon, request.clone()).await {
+        match marathon.fetch::<AppVolumes>(request.clone()).await {
             Err(Refusal::Other { code: RefusalCode::Busy, .. }) if Instant::now() < deadline => {
                 sleep(RETRY_INTERVAL).await;
             }
@@ -48,7 +49,7 @@ pub(crate) async fn run(Options { cluster, app, agent }: Options) -> Result<Exit
         }
     };
     for volume in &created {
-        eprintln!("the new volume for the path {} is empty and {}", volume.path, volume.state_text());
+        eprintln!("the new volume for the path {} is empty and {}", volume.path, apps::state_text(volume));
         output::text(&volume.name)?;
     }
     Ok(ExitCode::SUCCESS)

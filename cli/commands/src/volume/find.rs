@@ -1,13 +1,13 @@
 //! Finds the volume that a user names.
 
 use super::{
-    apps::AppVolume,
     docker,
     list::{Volume, is_on, with_apps},
 };
 use crate::{master_option::MasterOption, services::client::Marathon};
 use anyhow::{Result, bail};
 use clap::{Args, builder::NonEmptyStringValueParser};
+use marathon_lite_api::volumes::AppVolume;
 use proffer_framework::operator::v1;
 
 /// A volume.

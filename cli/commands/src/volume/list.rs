@@ -1,10 +1,7 @@
 //! `proffer volume list`. The master knows which volumes exist, and marathon-lite knows their apps.
 //! The Docker front adds its own volumes.
 
-use super::{
-    apps::{self, AppVolume},
-    docker,
-};
+use super::{apps, docker};
 use crate::{
     lookup::find_agents,
     output::{Listed, Output},
@@ -13,6 +10,7 @@ use crate::{
 use anyhow::Result;
 use clap::Args;
 use docker_front::cluster::ListedVolume;
+use marathon_lite_api::volumes::AppVolume;
 use proffer_framework::operator::v1;
 use serde_json::{Value, json};
 use std::{process::ExitCode, time::Duration};
@@ -126,7 +124,7 @@ impl Listed for Volume {
 
     fn cells(&self) -> Vec<String> {
         let record = &self.record;
-        let state = self.app_state().map_or_else(|| record.state_name().to_owned(), AppVolume::state_text);
+        let state = self.app_state().map_or_else(|| record.state_name().to_owned(), apps::state_text);
         let user = self.of_docker.as_ref().map_or_else(|| self.app().to_owned(), docker_user);
         let [app, role] = [user.as_str(), record.role.as_str()].map(|text| known(text).unwrap_or("-").to_owned());
         vec![record.id.clone(), record.hostname.clone(), record.size_text().replace(' ', ""), app, role, state]

@@ -1,7 +1,7 @@
 //! `proffer volume rm`.
 
 use super::{
-    apps::{self, AppVolume},
+    apps,
     confirm::Confirmation,
     docker,
     find::Named,
@@ -13,6 +13,7 @@ use crate::{
 };
 use anyhow::{Result, bail, ensure};
 use clap::Args;
+use marathon_lite_api::volumes::AppVolume;
 use proffer_framework::operator::{Operator, v1};
 use std::{process::ExitCode, time::Duration};
 use tokio::time::{Instant, sleep};

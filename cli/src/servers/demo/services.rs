@@ -11,6 +11,7 @@ use cli_commands::services::{
     client::{Marathon, Request},
     deployment::wait::follow,
 };
+use marathon_lite_api::apps::{SingleApp, Task, TaskList};
 use reqwest::{Client, Method};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -65,7 +66,7 @@ pub(super) async fn run(service: &Service, http: Option<u16>) -> Result<Vec<Part
     let scaled = service.part("service-scale", MANY, "one", scale).await?;
     let healed = service.replace_unhealthy("service-heal").await?;
     say("deploying a new version without downtime");
-    let before = service.marathon.get(format!("apps/{APP}")).await?["app"]["version"].take();
+    let before = service.marathon.get::<SingleApp>(format!("apps/{APP}")).await?.app.value.version;
     let upgrade = service.change(json!({"env": {"VERSION": "two"}}));
     let upgraded = service.part("service-upgrade", MANY, "two", upgrade).await?;
     say("rolling back to the previous version");
@@ -151,17 +152,15 @@ impl Service {
 
     /// The instances that run.
     async fn instances(&self) -> Result<Vec<Instance>> {
-        let body = self.marathon.get(format!("apps/{APP}/tasks")).await?;
-        let instance = |task: &Value| {
-            let results = task["healthCheckResults"].as_array();
+        let TaskList { tasks } = self.marathon.get(format!("apps/{APP}/tasks")).await?;
+        let instance = |task: &Task| {
             Some(Instance {
-                id: task["id"].as_str()?.to_owned(),
-                url: format!("http://{}:{}", task["host"].as_str()?, task["ports"][0]),
-                healthy: results.is_some_and(|results| results.iter().all(|result| result["alive"] == true)),
+                id: task.id.clone(),
+                url: format!("http://{}:{}", task.host.as_ref()?, task.ports.first()?),
+                healthy: task.is_healthy() == Some(true),
             })
         };
-        let tasks = body["tasks"].as_array().into_iter().flatten();
-        Ok(tasks.filter(|task| task["state"] == "TASK_RUNNING").filter_map(instance).collect())
+        Ok(tasks.iter().filter(|task| task.is_running()).filter_map(instance).collect())
     }
 
     /// Whether there are so many instances and each answers that it is this version.

@@ -8,15 +8,21 @@ use crate::services::{
     refusal::{Problem, Refusal},
 };
 use anyhow::Result;
+use marathon_lite_api::{
+    WithJson,
+    apps::SingleApp,
+    explanations::BriefExplanation,
+    plans::{ApplyPlan, ApplyRequest},
+};
 use reqwest::Method;
 use serde_json::{Map, Value, json};
 use std::process::ExitCode;
 
-/// Has the server look at an app as a whole: in single requests it passes over fields that it does not know, as Marathon does.
-async fn check(marathon: &Marathon, app: Value) -> Result<Value, Refusal> {
-    let request = Request::new(Method::PUT, "apply").with("dryRun", true).json(json!({"apps": [app]}));
+/// Checks an app with a dry run of `apply`. Marathon's own routes would ignore unknown fields.
+async fn check(marathon: &Marathon, app: Value) -> Result<ApplyPlan, Refusal> {
+    let request = Request::new(Method::PUT, "apply").with("dryRun", true).json(ApplyRequest::of_app(app));
     let within_app = |problem: Problem| Problem { path: problem.path.replacen("/apps(0)", "", 1), ..problem };
-    Ok(marathon.ask(request).await.map_err(|refusal| refusal.map_problems(within_app))?.body)
+    marathon.fetch(request).await.map_err(|refusal| refusal.map_problems(within_app))
 }
 
 pub(super) async fn add(Described { change, id, fields }: Described) -> Result<ExitCode> {
@@ -25,31 +31,30 @@ pub(super) async fn add(Described { change, id, fields }: Described) -> Result<E
     let marathon = change.wait.marathon.client()?;
     let planned = check(&marathon, app.clone().into()).await?;
     // The id may have belonged to somebody else's app.
-    let volumes = VolumePlan::new(&planned["changes"]);
+    let volumes = VolumePlan::new(&planned.changes);
     if !volumes.is_empty()
         && let Some(note) = volumes.describe(&id.to_string(), crate::volume::apps::read(&marathon).await?.as_ref())
     {
         eprintln!("app {id}: {note}");
     }
-    let request = Request::new(Method::POST, "apps").json(app.into());
+    let request = Request::new(Method::POST, "apps").json(app);
     change.submit(request, &[id.to_string()], &format!("app {id} has started")).await
 }
 
 pub(super) async fn update(Described { change, id, fields }: Described) -> Result<ExitCode> {
     let marathon = change.wait.marathon.client()?;
-    let mut app = marathon.get(format!("apps/{id}")).await?["app"].take();
+    let SingleApp { app: WithJson { value: present, json: mut app } } = marathon.get(format!("apps/{id}")).await?;
     refuse_unknown_resets(&marathon, &app, &fields).await?;
-    let user = app["user"].as_str().map(str::to_owned);
     let (changed, is_enough) = fields::update(&mut app, &fields)?;
     replace_cmd_or_args(&changed, &mut app);
     let planned = check(&marathon, app.clone()).await?;
-    if let Some(user) = user.filter(|_| app["user"].is_null() && planned["changes"][0].is_null()) {
+    if let Some(user) = present.user.filter(|_| app["user"].is_null() && planned.changes.is_empty()) {
         return Err(crate::usage(format!("user: {id} would keep running as {user}; name the user instead of null")));
     }
     let request = if is_enough {
-        Request::new(Method::PATCH, format!("apps/{id}")).json(changed.into())
+        Request::new(Method::PATCH, format!("apps/{id}")).json(changed)
     } else {
-        Request::new(Method::PUT, "apply").json(json!({"apps": [app]}))
+        Request::new(Method::PUT, "apply").json(ApplyRequest::of_app(app))
     };
     change.submit(request, &[id.to_string()], &format!("app {id} is updated")).await
 }
@@ -83,9 +88,9 @@ fn replace_cmd_or_args(changed: &Map<String, Value>, app: &mut Value) {
 pub(super) async fn scale(Scale { change, id, instances }: Scale) -> Result<ExitCode> {
     let request = Request::new(Method::PATCH, format!("apps/{id}")).json(json!({"instances": instances}));
     let count = if instances == 1 { "1 instance".to_owned() } else { format!("{instances} instances") };
-    let has_failed = match change.wait.marathon.client()?.get(format!("explain/{id}")).await {
+    let has_failed = match change.wait.marathon.client()?.get::<BriefExplanation>(format!("explain/{id}")).await {
         Err(away @ Refusal::Unreachable { .. }) => return Err(away.into()),
-        answer => answer.is_ok_and(|explanation| explanation["failedRelease"].is_string()),
+        answer => answer.is_ok_and(|explanation| explanation.failed_release.is_some()),
     };
     if has_failed {
         eprintln!(
@@ -104,8 +109,8 @@ pub(super) async fn restart(Named { change, id }: Named) -> Result<ExitCode> {
 pub(super) async fn remove(Several { wait, ids }: Several) -> Result<ExitCode> {
     let marathon = wait.marathon.client()?;
     for id in &ids {
-        // One that is not there keeps the others.
-        marathon.get(format!("apps/{id}")).await?;
+        // If one app does not exist, none is removed.
+        marathon.require(format!("apps/{id}")).await?;
     }
     for id in ids {
         let request = Request::new(Method::DELETE, format!("apps/{id}"));

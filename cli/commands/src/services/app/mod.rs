@@ -5,7 +5,7 @@ mod list;
 mod show;
 mod why;
 
-pub(super) use list::{App, all, since};
+pub(super) use list::{fetch_list, since};
 pub(crate) use why::describe;
 
 use super::{

@@ -1,62 +1,48 @@
 //! `proffer app show`.
 
-use super::{App, Show, describe, list::since};
+use super::{Show, describe, list::since};
 use crate::{
     output::{self, Listed, Output},
-    services::explanations,
+    services::explanations::Explained,
 };
 use anyhow::Result;
-use serde_json::Value;
+use marathon_lite_api::{
+    apps::{App, SingleApp, Task},
+    explanations::Explanation,
+};
 use std::process::ExitCode;
 
-/// An instance as the server shows it.
-struct Instance<'a>(&'a Value);
-
-impl Listed for Instance<'_> {
-    const COLUMNS: &'static [&'static str] = &["instance", "state", "health", "host", "ports", "since", "version"];
-
-    fn cells(&self) -> Vec<String> {
-        let text = |key: &str| self.0[key].as_str().unwrap_or("-").to_owned();
-        let results: Vec<bool> = self.0["healthCheckResults"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter_map(|result| result["alive"].as_bool())
-            .collect();
-        let health = match results.as_slice() {
-            [] => "-",
-            all if all.iter().all(|alive| *alive) => "healthy",
-            _ => "unhealthy",
-        };
-        let ports = self.0["ports"].as_array().into_iter().flatten().map(Value::to_string);
-        vec![
-            text("id"),
-            text("state").replace("TASK_", ""),
-            health.to_owned(),
-            text("host"),
-            ports.collect::<Vec<_>>().join(","),
-            since(if self.0["startedAt"].is_null() { &self.0["stagedAt"] } else { &self.0["startedAt"] }),
-            text("version"),
-        ]
-    }
-
-    fn json(&self) -> Value {
-        self.0.clone()
-    }
-}
+const INSTANCE_COLUMNS: [&str; 7] = ["instance", "state", "health", "host", "ports", "since", "version"];
 
 pub(super) async fn run(Show { marathon, json, id }: Show) -> Result<ExitCode> {
     let marathon = marathon.client()?;
-    let mut app = marathon.get(format!("apps/{id}")).await?["app"].take();
+    let SingleApp { app } = marathon.get(format!("apps/{id}")).await?;
     if json {
-        Output::new(true).value(&app)?;
+        Output::new(true).value(&app.json)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let explanation = marathon.get(format!("explain/{id}")).await?;
-    explanations::take(&mut app, &explanation);
-    let tasks = app["tasks"].as_array().cloned().unwrap_or_default();
-    output::text(&output::table(App::COLUMNS, std::iter::once(App(app).cells())))?;
+    let explanation: Explanation = marathon.get(format!("explain/{id}")).await?;
+    let app = Explained { listed: app, explanation: explanation.brief.clone() };
+    output::text(&output::table(Explained::<App>::COLUMNS, std::iter::once(app.cells())))?;
     output::text(&format!("\n{}\n", describe(&explanation)))?;
-    Output::new(false).list(&tasks.iter().map(Instance).collect::<Vec<_>>())?;
+    output::text(&output::table(&INSTANCE_COLUMNS, app.listed.value.tasks.iter().map(instance_cells)))?;
     Ok(ExitCode::SUCCESS)
+}
+
+fn instance_cells(task: &Task) -> Vec<String> {
+    let health = match task.is_healthy() {
+        None => "-",
+        Some(true) => "healthy",
+        Some(false) => "unhealthy",
+    };
+    let ports: Vec<String> = task.ports.iter().map(u16::to_string).collect();
+    vec![
+        task.id.clone(),
+        task.state.as_deref().unwrap_or("-").replace("TASK_", ""),
+        health.to_owned(),
+        task.host.as_deref().unwrap_or("-").to_owned(),
+        ports.join(","),
+        since(task.started_at.as_deref().or(task.staged_at.as_deref()).unwrap_or_default()),
+        task.version.as_deref().unwrap_or("-").to_owned(),
+    ]
 }

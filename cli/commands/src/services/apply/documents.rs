@@ -3,7 +3,8 @@
 use super::wrong;
 use crate::services::refusal::Problem;
 use anyhow::Result;
-use serde_json::{Value, json};
+use marathon_lite_api::plans::ApplyRequest;
+use serde_json::Value;
 use std::{
     fs, io,
     path::{Path, PathBuf},
@@ -90,9 +91,10 @@ impl Documents {
     }
 
     /// What the server is sent.
-    pub(super) fn body(&self) -> Value {
-        let values = |documents: &[Document]| documents.iter().map(|one| one.value.clone()).collect::<Vec<_>>();
-        json!({"apps": values(&self.apps), "groups": values(&self.groups), "pods": values(&self.pods)})
+    pub(super) fn body(&self) -> ApplyRequest {
+        let values =
+            |documents: &[Document]| documents.iter().map(|document| document.value.clone()).collect::<Vec<_>>();
+        ApplyRequest { apps: values(&self.apps), groups: values(&self.groups), pods: values(&self.pods) }
     }
 
     /// Says of a problem with what was sent where it is in the files.

@@ -14,6 +14,7 @@ use crate::usage;
 use anyhow::{Result, bail};
 use clap::Args;
 use documents::Documents;
+use marathon_lite_api::plans::ApplyPlan;
 use plan::Change;
 use reqwest::Method;
 use std::{path::PathBuf, process::ExitCode};
@@ -46,15 +47,15 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let apply = || Request::new(Method::PUT, "apply").json(documents.body());
     let named = |refusal: Refusal| refusal.map_problems(|problem| documents.locate(problem));
     let dry_run = apply().with("dryRun", true).with("placements", options.dry_run);
-    let planned = marathon.ask(dry_run).await.map_err(named)?.body;
-    let changes = plan::changes_with_volumes(&marathon, &planned["changes"]).await?;
+    let planned: ApplyPlan = marathon.fetch(dry_run).await.map_err(named)?;
+    let changes = plan::changes_with_volumes(&marathon, &planned.changes).await?;
     if options.dry_run {
         placements::print(&changes, &planned, options.json)?;
     }
-    notes::print(&planned);
+    notes::print(&planned.notes);
     let sources = documents.sources();
     let wait = &options.change.wait;
-    let is_retry = changes.is_empty() && planned["steps"].as_array().is_some_and(|steps| !steps.is_empty());
+    let is_retry = changes.is_empty() && !planned.steps.is_empty();
     let is_unchanged = changes.is_empty() && !is_retry;
     if is_retry {
         eprintln!("the definitions match {sources}, but their release has failed and needs another deployment");
@@ -64,9 +65,11 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     if options.dry_run {
         return Ok(ExitCode::SUCCESS);
     }
-    changes.iter().for_each(|change| eprintln!("{change}"));
-    let running: Vec<String> = serde_json::from_value(planned["named"].clone())
-        .unwrap_or_else(|_| changes.iter().filter_map(Change::runs).map(str::to_owned).collect());
+    for change in &changes {
+        eprintln!("{change}");
+    }
+    let running: Vec<String> =
+        planned.named.unwrap_or_else(|| changes.iter().filter_map(Change::runs).map(str::to_owned).collect());
     let code = match is_unchanged {
         true => wait.until_running(&running).await?,
         false => options.change.submit(apply(), &running, "").await?,
@@ -74,8 +77,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     if code != ExitCode::SUCCESS || wait.no_wait {
         return Ok(code);
     }
-    let left = marathon.ask(apply().with("dryRun", true)).await?.body;
-    if let Some(change) = plan::changes(&left["changes"]).first() {
+    let left: ApplyPlan = marathon.fetch(apply().with("dryRun", true)).await?;
+    if let Some(change) = plan::changes(&left.changes).first() {
         bail!("another change has replaced that of {sources}; if you apply it again, {change}");
     }
     eprintln!("{}everything matches {sources}", if is_unchanged { "nothing to change: " } else { "" });

@@ -10,14 +10,17 @@ use crate::{
     },
     volume::apps,
 };
+use marathon_lite_api::{
+    Definition,
+    plans::{self, PlannedChange},
+};
 use serde_json::{Value, json};
 use std::fmt;
 
 /// What would become of an app, a pod or a group.
 #[derive(Debug)]
 pub(crate) struct Change {
-    /// `app`, `pod` or `group`.
-    what: &'static str,
+    what: plans::Kind,
     id: String,
     kind: Kind,
     details: Vec<String>,
@@ -36,17 +39,22 @@ enum Kind {
 }
 
 /// The changes that the server plans.
-pub(crate) fn changes(planned: &Value) -> Vec<Change> {
-    planned.as_array().into_iter().flatten().filter_map(Change::of).collect()
+pub(crate) fn changes(planned: &[PlannedChange]) -> Vec<Change> {
+    planned.iter().filter_map(Change::of).collect()
 }
 
 /// The same with what becomes of their persistent volumes.
-pub(crate) async fn changes_with_volumes(marathon: &Marathon, planned: &Value) -> Result<Vec<Change>, Refusal> {
+pub(crate) async fn changes_with_volumes(
+    marathon: &Marathon,
+    planned: &[PlannedChange],
+) -> Result<Vec<Change>, Refusal> {
     let mut changes = changes(planned);
     let volumes = VolumePlan::new(planned);
     if !volumes.is_empty() {
         let known = apps::read(marathon).await?;
-        changes.iter_mut().for_each(|change| change.details.extend(volumes.describe(&change.id, known.as_ref())));
+        for change in &mut changes {
+            change.details.extend(volumes.describe(&change.id, known.as_ref()));
+        }
     }
     Ok(changes)
 }
@@ -54,35 +62,33 @@ pub(crate) async fn changes_with_volumes(marathon: &Marathon, planned: &Value) -
 impl Change {
     /// The app or pod that runs afterwards, if it is one.
     pub(crate) fn runs(&self) -> Option<&str> {
-        (self.what != "group" && self.kind != Kind::Removed).then_some(self.id.as_str())
+        (self.what != plans::Kind::Group && self.kind != Kind::Removed).then_some(self.id.as_str())
     }
 
-    fn of(planned: &Value) -> Option<Self> {
-        let (what, id) = ["app", "pod", "group"].into_iter().find_map(|what| Some((what, planned[what].as_str()?)))?;
-        let before = &planned["before"];
-        let after = &planned["after"];
-        let kind = match (before.is_null(), after.is_null()) {
-            (true, _) => Kind::New,
-            (_, true) => Kind::Removed,
-            _ if what != "group" && differences(before, after).is_empty() => Kind::Restarted,
-            _ if without_counts(before) == without_counts(after) => Kind::Scaled,
-            _ => Kind::Changed,
-        };
-        let details = match kind {
-            Kind::New if what != "group" => vec![instances(after)],
-            Kind::New | Kind::Restarted | Kind::Removed => Vec::new(),
-            Kind::Scaled | Kind::Changed => differences(before, after),
+    fn of(planned: &PlannedChange) -> Option<Self> {
+        let (what, id) = planned.subject()?;
+        let (kind, details) = match (&planned.before, &planned.after) {
+            (None, _) => (Kind::New, Vec::from_iter(planned.definition_after().as_ref().map(instances))),
+            (_, None) => (Kind::Removed, Vec::new()),
+            (Some(before), Some(after)) => {
+                let details = differences(before, after);
+                let kind = if what != plans::Kind::Group && details.is_empty() {
+                    Kind::Restarted
+                } else if without_counts(before) == without_counts(after) {
+                    Kind::Scaled
+                } else {
+                    Kind::Changed
+                };
+                (kind, details)
+            }
         };
         Some(Self { what, id: id.to_owned(), kind, details })
     }
 }
 
-fn instances(definition: &Value) -> String {
-    if definition["labels"]["PROFFER_EVERY_AGENT"] == "true" {
-        return "1 instance on every agent".to_owned();
-    }
-    let count = definition["instances"].as_u64().or_else(|| definition["scaling"]["instances"].as_u64());
-    match count.unwrap_or(1) {
+fn instances(definition: &Definition) -> String {
+    match definition.instances() {
+        _ if definition.runs_on_every_agent() => "1 instance on every agent".to_owned(),
         1 => "1 instance".to_owned(),
         count => format!("{count} instances"),
     }
@@ -104,18 +110,18 @@ impl Listed for Change {
     const COLUMNS: &'static [&'static str] = &["what", "id", "change", "details"];
 
     fn cells(&self) -> Vec<String> {
-        vec![self.what.to_owned(), self.id.clone(), self.kind.name().to_owned(), self.details.join("; ")]
+        vec![self.what.name().to_owned(), self.id.clone(), self.kind.name().to_owned(), self.details.join("; ")]
     }
 
     fn json(&self) -> Value {
-        json!({"what": self.what, "id": self.id, "change": self.kind.name(), "details": self.details})
+        json!({"what": self.what.name(), "id": self.id, "change": self.kind.name(), "details": self.details})
     }
 }
 
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { what, id, kind, details } = self;
-        write!(f, "{what} {id} is {}", kind.name())?;
+        write!(f, "{} {id} is {}", what.name(), kind.name())?;
         if details.is_empty() { Ok(()) } else { write!(f, ": {}", details.join("; ")) }
     }
 }
@@ -124,18 +130,22 @@ impl fmt::Display for Change {
 mod tests {
     use super::*;
 
+    fn lines(planned: Value) -> Vec<String> {
+        let planned: Vec<PlannedChange> = serde_json::from_value(planned).unwrap();
+        changes(&planned).iter().map(ToString::to_string).collect()
+    }
+
     #[test]
     fn changes_are_told_in_a_line() {
-        let app =
-            |cpus: f64, instances: u32| json!({"id": "/web", "cpus": cpus, "instances": instances, "version": cpus});
+        let app = |cpus: f64, instances: u32| json!({"id": "/web", "cpus": cpus, "instances": instances, "version": cpus.to_string()});
         let planned = json!([
             {"group": "/shop", "before": null, "after": {"dependencies": []}},
             {"app": "/web", "before": null, "after": app(0.1, 2)},
             {"app": "/web", "before": app(0.1, 2), "after": app(0.1, 3)},
             {"app": "/web", "before": app(0.1, 2), "after": app(0.2, 2)},
             {"pod": "/old", "before": {}, "after": null},
+            {"laterKind": "/other", "before": null, "after": {}},
         ]);
-        let lines: Vec<String> = changes(&planned).iter().map(ToString::to_string).collect();
         let expected = [
             "group /shop is new",
             "app /web is new: 2 instances",
@@ -143,13 +153,13 @@ mod tests {
             "app /web is changed: cpus 0.1 -> 0.2",
             "pod /old is removed",
         ];
-        assert_eq!(lines, expected);
+        assert_eq!(lines(planned), expected);
     }
 
     #[test]
     fn a_new_version_of_the_same_definition_is_a_restart() {
         let [before, after] = ["1", "2"].map(|version| json!({"id": "/web", "version": version}));
         let planned = json!([{"app": "/web", "before": before, "after": after}]);
-        assert_eq!(changes(&planned)[0].to_string(), "app /web is restarted");
+        assert_eq!(lines(planned), ["app /web is restarted"]);
     }
 }

@@ -1,8 +1,11 @@
 //! Says what planned changes mean for the data in persistent volumes.
 
-use crate::volume::apps::{AppVolume, AppVolumes};
+use marathon_lite_api::{
+    Definition,
+    plans::PlannedChange,
+    volumes::{AppVolume, AppVolumes},
+};
 use proto_types::wording::span;
-use serde_json::Value;
 use std::time::Duration;
 
 /// The apps and pods that a plan gives persistent volumes, and those from which it takes them.
@@ -12,13 +15,17 @@ pub(crate) struct VolumePlan<'a> {
 }
 
 impl<'a> VolumePlan<'a> {
-    pub(crate) fn new(planned: &'a Value) -> Self {
-        let only_in = |has: &str, lacks: &str| {
-            let all = planned.as_array().into_iter().flatten();
-            let changed = all.filter(|one| has_volumes(&one[has]) && !has_volumes(&one[lacks]));
-            changed.filter_map(|one| one["app"].as_str().or(one["pod"].as_str())).collect()
-        };
-        Self { new: only_in("after", "before"), removed: only_in("before", "after") }
+    pub(crate) fn new(changes: &'a [PlannedChange]) -> Self {
+        let mut plan = Self { new: Vec::new(), removed: Vec::new() };
+        for change in changes {
+            let Some((_, id)) = change.subject() else { continue };
+            match (has_volumes(change.definition_before()), has_volumes(change.definition_after())) {
+                (false, true) => plan.new.push(id),
+                (true, false) => plan.removed.push(id),
+                _ => {}
+            }
+        }
+        plan
     }
 
     pub(crate) const fn is_empty(&self) -> bool {
@@ -30,13 +37,13 @@ impl<'a> VolumePlan<'a> {
         let Some(known) = known else {
             return self.removed.contains(&id).then(|| "deletes all data in its persistent volumes".to_owned());
         };
-        let mut usable: Vec<&AppVolume> = known.volumes.iter().filter(|one| one.is_usable()).collect();
+        let mut usable: Vec<&AppVolume> = known.volumes.iter().filter(|volume| volume.is_usable()).collect();
         // One command attaches all volumes of an instance.
-        usable.dedup_by(|one, other| one.reservation == other.reservation);
+        usable.dedup_by(|volume, other| volume.reservation == other.reservation);
         if self.new.contains(&id) {
             return Some(self.describe_new(id, usable));
         }
-        let first = usable.iter().find(|one| one.app == id && self.removed.contains(&id))?;
+        let first = usable.iter().find(|volume| volume.app == id && self.removed.contains(&id))?;
         Some(match self.next_app(first) {
             Some(next) => format!("its volumes go to {next}"),
             None => format!("its volumes are kept for {}", span(Duration::from_secs(known.retention_seconds))),
@@ -44,17 +51,17 @@ impl<'a> VolumePlan<'a> {
     }
 
     fn describe_new(&self, id: &str, mut usable: Vec<&AppVolume>) -> String {
-        if usable.iter().any(|one| one.app == id || self.next_app(one) == Some(id)) {
+        if usable.iter().any(|volume| volume.app == id || self.next_app(volume) == Some(id)) {
             return "it gets its earlier volumes back, with their data".to_owned();
         }
-        usable.retain(|one| self.removed.contains(&one.app.as_str()) && self.next_app(one).is_none());
+        usable.retain(|volume| self.removed.contains(&volume.app.as_str()) && self.next_app(volume).is_none());
         // A renamed group keeps the names of its apps.
-        let has_same_name = |one: &&AppVolume| one.app.rsplit('/').next() == id.rsplit('/').next();
+        let has_same_name = |volume: &&AppVolume| volume.app.rsplit('/').next() == id.rsplit('/').next();
         if usable.iter().any(has_same_name) {
             usable.retain(has_same_name);
         }
-        let hint = |one: &&AppVolume| {
-            format!("; for the data of {}, then run `proffer volume attach {} {id}`", one.app, one.name)
+        let hint = |volume: &&AppVolume| {
+            format!("; for the data of {}, then run `proffer volume attach {} {id}`", volume.app, volume.name)
         };
         let hints = match usable.is_empty() {
             true => format!("; `proffer volume attach NAME {id}` gives it existing data"),
@@ -70,9 +77,8 @@ impl<'a> VolumePlan<'a> {
     }
 }
 
-fn has_volumes(definition: &Value) -> bool {
-    let volumes = definition["container"]["volumes"].as_array().or(definition["volumes"].as_array());
-    volumes.into_iter().flatten().any(|volume| volume["persistent"].is_object())
+fn has_volumes(definition: Option<Definition>) -> bool {
+    definition.is_some_and(|definition| definition.has_persistent_volumes())
 }
 
 #[cfg(test)]
@@ -84,6 +90,7 @@ mod tests {
     fn a_rename_says_where_the_data_is() {
         let volumes = json!({"volumes": [{"persistent": {"size": 100}}]});
         let planned = json!([{"app": "/db", "before": {"container": volumes}}, {"pod": "/pg", "after": volumes}]);
+        let planned: Vec<PlannedChange> = serde_json::from_value(planned).unwrap();
         let plan = VolumePlan::new(&planned);
         let lines = |earlier_apps| {
             let volume = AppVolume { name: "db.1.0".into(), app: "/db".into(), earlier_apps, ..AppVolume::default() };

@@ -17,6 +17,10 @@ use crate::{
 };
 use anyhow::Result;
 use clap::{Args, Subcommand};
+use marathon_lite_api::{
+    WithJson,
+    deployments::{Deployment, DeploymentStatus},
+};
 use reqwest::Method;
 use serde_json::Value;
 use std::process::ExitCode;
@@ -87,31 +91,28 @@ struct Rollback {
     id: String,
 }
 
-/// A deployment as the server shows it.
-struct Deployment {
-    listed: Value,
+/// A running deployment in the list.
+struct Row {
+    listed: WithJson<Deployment>,
     failure: Option<String>,
 }
 
-impl Listed for Deployment {
+impl Listed for Row {
     const COLUMNS: &'static [&'static str] = &["deployment", "began", "step", "does"];
 
     fn cells(&self) -> Vec<String> {
-        let actions = self.listed["currentActions"].as_array().into_iter().flatten();
-        let action = |action: &Value| {
-            let of = action["app"].as_str().or(action["pod"].as_str()).unwrap_or_default();
-            format!("{} {of}", action["action"].as_str().unwrap_or_default())
-        };
+        let listed = &self.listed.value;
+        let actions = listed.current_actions.iter().map(|action| format!("{} {}", action.action, action.target));
         vec![
-            self.listed["id"].as_str().unwrap_or_default().to_owned(),
-            since(&self.listed["version"]),
-            format!("{}/{}", self.listed["currentStep"], self.listed["totalSteps"]),
-            self.failure.clone().unwrap_or_else(|| actions.map(action).collect::<Vec<_>>().join(", ")),
+            listed.id.clone(),
+            since(&listed.version),
+            format!("{}/{}", listed.current_step, listed.total_steps),
+            self.failure.clone().unwrap_or_else(|| actions.collect::<Vec<_>>().join(", ")),
         ]
     }
 
     fn json(&self) -> Value {
-        self.listed.clone()
+        self.listed.json.clone()
     }
 }
 
@@ -123,7 +124,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             let mut interrupts = Interrupts::listen()?;
             let marathon = marathon.client()?;
             // One that nobody knows is not waited for.
-            marathon.get(format!("deployments/{id}")).await?;
+            marathon.require(format!("deployments/{id}")).await?;
             wait::wait(&marathon, Some(&id), limits, &mut interrupts, &[], &format!("deployment {id} is done")).await
         }
         Action::Promote(Named { marathon, id }) => {
@@ -139,8 +140,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             let request = Request::new(Method::DELETE, format!("deployments/{id}")).with("force", true);
             let marathon = marathon.client()?;
             marathon.ask(request).await?;
-            if let Ok(stopped) = marathon.get(format!("deployments/{id}")).await {
-                notes::print(&stopped);
+            if let Ok(stopped) = marathon.get::<DeploymentStatus>(format!("deployments/{id}")).await {
+                notes::print(stopped.notes());
             }
             eprintln!("deployment {id} is stopped; its changes so far remain");
             Ok(ExitCode::SUCCESS)
@@ -149,26 +150,26 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 }
 
 /// Marathon's list has no field for a failure, so each deployment is asked for its progress.
-async fn list(marathon: &Marathon) -> Result<Vec<Deployment>, Refusal> {
-    let mut deployments = Vec::new();
-    for listed in marathon.get("deployments").await?.as_array().into_iter().flatten() {
-        let id = listed["id"].as_str().unwrap_or_default();
-        let failure = match marathon.get(format!("deployments/{id}")).await {
-            Ok(status) => wait::failure(&status),
-            // Marathon itself has no such route.
-            Err(_) => None,
+async fn list(marathon: &Marathon) -> Result<Vec<Row>, Refusal> {
+    let deployments: Vec<WithJson<Deployment>> = marathon.get("deployments").await?;
+    let mut rows = Vec::new();
+    for listed in deployments {
+        let failure = match marathon.get(format!("deployments/{}", listed.value.id)).await {
+            Ok(DeploymentStatus::Running(running)) => progress::failure(&running.progress),
+            // It has just ended, or the server is a real Marathon, which has no such route.
+            Ok(_) | Err(_) => None,
         };
-        deployments.push(Deployment { listed: listed.clone(), failure });
+        rows.push(Row { listed, failure });
     }
-    Ok(deployments)
+    Ok(rows)
 }
 
 async fn show(Show { marathon, json, id }: Show) -> Result<ExitCode> {
-    let deployment = marathon.client()?.get(format!("deployments/{id}")).await?;
+    let status: WithJson<DeploymentStatus> = marathon.client()?.get(format!("deployments/{id}")).await?;
     if json {
-        Output::new(true).value(&deployment)?;
+        Output::new(true).value(&status.json)?;
     } else {
-        output::text(&wait::describe(&deployment)?)?;
+        output::text(&wait::describe(&id, &status.value)?)?;
     }
     Ok(ExitCode::SUCCESS)
 }

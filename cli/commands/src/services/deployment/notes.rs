@@ -1,6 +1,5 @@
 //! Prints what marathon-lite says that a change leaves out, or does although the user may not expect it.
 
-use serde_json::Value;
 use std::{
     collections::BTreeSet,
     sync::{Mutex, PoisonError},
@@ -10,15 +9,15 @@ use std::{
 static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 /// Prints the `notes` of a deployment or a dry run.
-pub(crate) fn print(answer: &Value) {
-    for line in unprinted(answer) {
+pub(crate) fn print(notes: &[String]) {
+    for line in unprinted(notes) {
         eprintln!("{line}");
     }
 }
 
 /// The lines for the notes that this command has not printed yet.
-pub(super) fn unprinted(answer: &Value) -> Vec<String> {
+pub(super) fn unprinted(notes: &[String]) -> Vec<String> {
     let mut printed = PRINTED.lock().unwrap_or_else(PoisonError::into_inner);
-    let notes = answer["notes"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    notes.filter(|note| printed.insert((*note).to_owned())).map(|note| format!("proffer: warning: {note}")).collect()
+    let new_notes = notes.iter().filter(|note| printed.insert((*note).clone()));
+    new_notes.map(|note| format!("proffer: warning: {note}")).collect()
 }

@@ -1,7 +1,7 @@
 //! Shows the progress of a deployment's apps while a command waits.
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use serde::Deserialize;
+use marathon_lite_api::deployments::AppProgress;
 use std::{
     io::{self, IsTerminal},
     time::{Duration, Instant},
@@ -16,35 +16,11 @@ const REASONS_MAX: usize = 3;
 /// How often the sign of life on a terminal moves.
 const SPINNER_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How far an app or a pod is.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub(super) struct Part {
-    id: String,
-    /// As many are wanted.
-    instances: u32,
-    /// Of the wanted version: those that were launched, that run, and that are healthy and ready as well.
-    launched: u32,
-    running: u32,
-    serving: u32,
-    /// Those from before, and all others that are to end.
-    old: u32,
-    /// Of a run-once app: the runs that have succeeded.
-    #[serde(default)]
-    succeeded: u32,
-    reasons: Vec<String>,
-    /// Why the deployment no longer tries this release.
-    #[serde(default)]
-    failure: Option<String>,
-    /// Describes the crash loop that keeps the deployment from finishing.
-    #[serde(default, rename = "crashLoop")]
-    pub(super) crash_loop: Option<String>,
-}
-
 /// What people see of a deployment: on a terminal in place, elsewhere a line whenever something changes.
 #[derive(Debug)]
 pub(super) struct ProgressDisplay {
     bar: Option<ProgressBar>,
-    parts: Vec<Part>,
+    apps: Vec<AppProgress>,
     /// When something changed last, and when reasons were told last.
     moved: Instant,
     explained: Option<Instant>,
@@ -61,15 +37,15 @@ impl ProgressDisplay {
             bar.enable_steady_tick(SPINNER_INTERVAL);
             bar
         });
-        Self { bar, parts: Vec::new(), moved: Instant::now(), explained: None, said: String::new() }
+        Self { bar, apps: Vec::new(), moved: Instant::now(), explained: None, said: String::new() }
     }
 
     /// Shows how far it is now.
-    pub(super) fn show(&mut self, parts: &[Part]) {
-        let lines = |parts: &[Part]| parts.iter().map(ToString::to_string).collect::<Vec<_>>();
-        let before = lines(&self.parts);
-        let now = lines(parts);
-        self.parts = parts.to_vec();
+    pub(super) fn show(&mut self, apps: &[AppProgress]) {
+        let lines = |apps: &[AppProgress]| apps.iter().map(summary).collect::<Vec<_>>();
+        let before = lines(&self.apps);
+        let now = lines(apps);
+        self.apps = apps.to_vec();
         if let Some(bar) = &self.bar {
             bar.set_message(now.join("\n  "));
         }
@@ -85,15 +61,17 @@ impl ProgressDisplay {
         self.moved = Instant::now();
         self.explained = None;
         if self.bar.is_none() {
-            now.iter().filter(|line| !before.contains(line)).for_each(|line| eprintln!("{line}"));
+            for line in now.iter().filter(|line| !before.contains(line)) {
+                eprintln!("{line}");
+            }
         }
     }
 
     /// Tells why apps go no further.
     pub(super) fn explain(&self) {
-        for part in &self.parts {
-            for reason in part.reasons.iter().take(REASONS_MAX) {
-                self.line(&format!("{}: {reason}", part.id));
+        for app in &self.apps {
+            for reason in app.reasons.iter().take(REASONS_MAX) {
+                self.line(&format!("{}: {reason}", app.id));
             }
         }
     }
@@ -114,19 +92,6 @@ impl ProgressDisplay {
     }
 }
 
-impl Part {
-    /// Why a command stops waiting for this release, which was given up.
-    pub(super) fn failure(&self) -> Option<String> {
-        Some(format!("the release of {} has failed: {}", self.id, self.failure.as_ref()?))
-    }
-
-    /// With the reasons why it goes no further.
-    pub(super) fn in_full(&self) -> String {
-        let reasons = self.reasons.iter().map(|reason| format!("\n    {reason}"));
-        std::iter::once(self.to_string()).chain(reasons).collect()
-    }
-}
-
 impl Drop for ProgressDisplay {
     fn drop(&mut self) {
         if let Some(bar) = &self.bar {
@@ -135,29 +100,32 @@ impl Drop for ProgressDisplay {
     }
 }
 
-impl std::fmt::Display for Part {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { id, instances, launched, running, serving, old, succeeded, .. } = self;
-        write!(f, "{id}: ")?;
-        if *instances == 0 {
-            return write!(f, "{old} left to stop");
-        }
-        match (succeeded, running) {
-            (0, _) => write!(f, "{running} of {instances} running")?,
-            (_, 0) => write!(f, "{succeeded} of {instances} succeeded")?,
-            _ => write!(f, "{succeeded} of {instances} succeeded, {running} running")?,
-        }
-        if serving < running {
-            write!(f, ", {serving} healthy")?;
-        }
-        if launched > running {
-            write!(f, ", {} starting", launched - running)?;
-        }
-        if *old > 0 {
-            write!(f, ", {old} old left")?;
-        }
-        Ok(())
+/// Why a command stops waiting, if the deployment has given up one of its releases.
+pub(super) fn failure(apps: &[AppProgress]) -> Option<String> {
+    apps.iter().find_map(|app| Some(format!("the release of {} has failed: {}", app.id, app.failure.as_ref()?)))
+}
+
+/// An app's progress in one line.
+pub(super) fn summary(app: &AppProgress) -> String {
+    let AppProgress { id, instances, launched, running, serving, old, succeeded, .. } = app;
+    if *instances == 0 {
+        return format!("{id}: {old} left to stop");
     }
+    let mut line = match (succeeded, running) {
+        (0, _) => format!("{id}: {running} of {instances} running"),
+        (_, 0) => format!("{id}: {succeeded} of {instances} succeeded"),
+        _ => format!("{id}: {succeeded} of {instances} succeeded, {running} running"),
+    };
+    if serving < running {
+        line.push_str(&format!(", {serving} healthy"));
+    }
+    if launched > running {
+        line.push_str(&format!(", {} starting", launched - running));
+    }
+    if *old > 0 {
+        line.push_str(&format!(", {old} old left"));
+    }
+    line
 }
 
 #[cfg(test)]
@@ -166,26 +134,19 @@ mod tests {
 
     #[test]
     fn an_app_is_one_line() {
-        let part = |instances, launched, running, serving, old| {
-            let id = "/web".to_owned();
-            let reasons = Vec::new();
-            Part {
-                id,
-                instances,
-                launched,
-                running,
-                serving,
-                old,
-                succeeded: 0,
-                reasons,
-                failure: None,
-                crash_loop: None,
-            }
+        let app = |instances, launched, running, serving, old| AppProgress {
+            id: "/web".to_owned(),
+            instances,
+            launched,
+            running,
+            serving,
+            old,
+            ..AppProgress::default()
         };
-        assert_eq!(part(3, 3, 3, 3, 0).to_string(), "/web: 3 of 3 running");
-        assert_eq!(part(3, 2, 1, 0, 3).to_string(), "/web: 1 of 3 running, 0 healthy, 1 starting, 3 old left");
-        assert_eq!(part(0, 0, 0, 0, 2).to_string(), "/web: 2 left to stop");
-        assert_eq!(Part { succeeded: 1, ..part(1, 0, 0, 0, 0) }.to_string(), "/web: 1 of 1 succeeded");
-        assert_eq!(Part { succeeded: 1, ..part(3, 2, 2, 2, 0) }.to_string(), "/web: 1 of 3 succeeded, 2 running");
+        assert_eq!(summary(&app(3, 3, 3, 3, 0)), "/web: 3 of 3 running");
+        assert_eq!(summary(&app(3, 2, 1, 0, 3)), "/web: 1 of 3 running, 0 healthy, 1 starting, 3 old left");
+        assert_eq!(summary(&app(0, 0, 0, 0, 2)), "/web: 2 left to stop");
+        assert_eq!(summary(&AppProgress { succeeded: 1, ..app(1, 0, 0, 0, 0) }), "/web: 1 of 1 succeeded");
+        assert_eq!(summary(&AppProgress { succeeded: 1, ..app(3, 2, 2, 2, 0) }), "/web: 1 of 3 succeeded, 2 running");
     }
 }

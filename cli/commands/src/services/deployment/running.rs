@@ -1,11 +1,12 @@
 //! Checks that apps and pods run as they are defined. A request that changes nothing says nothing about that.
 
-use crate::{
-    output::polling::RetryableError,
-    services::{client::Marathon, explanations},
-};
+use crate::{output::polling::RetryableError, services::client::Marathon};
 use anyhow::{Result, bail};
-use serde_json::Value;
+use marathon_lite_api::{
+    deployments::Deployment,
+    explanations::{Explanation, ExplanationList},
+};
+use serde::de::DeserializeOwned;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -21,7 +22,7 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
 const WARNINGS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Asks again while the leader changes.
-async fn get(marathon: &Marathon, path: &str) -> Result<Value> {
+async fn get<T: DeserializeOwned>(marathon: &Marathon, path: &str) -> Result<T> {
     let start = Instant::now();
     loop {
         match marathon.get(path).await {
@@ -36,13 +37,9 @@ pub(super) async fn deployments_of(marathon: &Marathon, apps: &[String]) -> Resu
     if apps.is_empty() {
         return Ok(Vec::new());
     }
-    let is_concerned = |one: &&Value| {
-        let affected = ["affectedApps", "affectedPods"].into_iter().filter_map(|key| one[key].as_array());
-        affected.flatten().any(|id| apps.iter().any(|app| id == app))
-    };
-    let all = get(marathon, "deployments").await?;
-    let concerned = all.as_array().into_iter().flatten().filter(is_concerned);
-    Ok(concerned.filter_map(|one| one["id"].as_str().map(str::to_owned)).collect())
+    let mut deployments: Vec<Deployment> = get(marathon, "deployments").await?;
+    deployments.retain(|deployment| deployment.affected().any(|id| apps.contains(id)));
+    Ok(deployments.into_iter().map(|deployment| deployment.id).collect())
 }
 
 /// Prints the server's warnings about these apps and pods, if it answers at once.
@@ -50,11 +47,11 @@ pub(super) async fn print_warnings(marathon: &Marathon, apps: &[String]) {
     if apps.is_empty() {
         return;
     }
-    let Ok(Ok(all)) = timeout(WARNINGS_TIMEOUT, marathon.get("explain")).await else { return };
-    for one in all["explanations"].as_array().into_iter().flatten() {
-        let Some(id) = apps.iter().find(|app| one["id"] == **app) else { continue };
-        for warning in one["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str) {
-            eprintln!("proffer: warning: {id}: {warning}");
+    let Ok(Ok(list)) = timeout(WARNINGS_TIMEOUT, marathon.get::<ExplanationList>("explain")).await else { return };
+    let explanations = list.explanations.iter().map(|explanation| &explanation.value);
+    for explanation in explanations.filter(|explanation| apps.contains(&explanation.id)) {
+        for warning in &explanation.warnings {
+            eprintln!("proffer: warning: {}: {warning}", explanation.id);
         }
     }
 }
@@ -66,21 +63,21 @@ pub(super) async fn check(marathon: &Marathon, apps: &[String]) -> Result<()> {
     while !open.is_empty() {
         sleep(RECHECK_DELAY).await;
         for (app, was_well) in std::mem::take(&mut open) {
-            let one = get(marathon, &format!("explain/{app}")).await?;
+            let Explanation { brief, summary, reasons, is_scaling_up, .. } =
+                get(marathon, &format!("explain/{app}")).await?;
             // Instances that autoscaling adds are no part of the user's change, and may wait for room for a long time.
-            let is_well = one["reasons"].as_array().is_none_or(Vec::is_empty) || one["isScalingUp"] == true;
-            let summary = one["summary"].as_str().unwrap_or_default();
-            if one["failedRelease"].is_string() {
+            let is_well = reasons.is_empty() || is_scaling_up;
+            if brief.failed_release.is_some() {
                 bail!("{app} does not run as it is defined: {summary}");
             }
-            let has_failed = explanations::is_loop(&one) || one["runs"]["failed"].as_u64() > Some(0);
+            let has_failed = brief.is_crash_loop() || brief.runs.is_some_and(|runs| runs.failed > 0);
             if !is_well && (has_failed || start.elapsed() >= TIMEOUT) {
-                let has_run = has_failed || was_well || !one["restarts"].is_null();
+                let has_run = has_failed || was_well || brief.restarts.is_some();
                 let fault = if has_run { "did not keep running" } else { "does not run yet" };
                 bail!("{app} was deployed, but {fault}: {summary}");
             }
             // The successor of a failed instance may have started only a moment ago.
-            if !(is_well && (was_well || one["restarts"].is_null())) {
+            if !(is_well && (was_well || brief.restarts.is_none())) {
                 open.push((app, is_well));
             }
         }

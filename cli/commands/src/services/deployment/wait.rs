@@ -2,7 +2,7 @@
 
 use super::{
     notes,
-    progress::{Part, ProgressDisplay},
+    progress::{self, ProgressDisplay},
     running,
 };
 use crate::{
@@ -15,9 +15,8 @@ use crate::{
 };
 use anyhow::{Result, bail};
 use clap::Args;
+use marathon_lite_api::deployments::DeploymentStatus;
 use proto_types::{refusal_code::RefusalCode, wording::span};
-use serde::Deserialize;
-use serde_json::Value;
 use std::{process::ExitCode, time::Duration};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -63,28 +62,6 @@ pub(crate) struct Limits {
     ignore_crash_loop: bool,
 }
 
-/// A deployment as the server tells of it.
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct DeploymentStatus {
-    state: State,
-    #[serde(default)]
-    progress: Vec<Part>,
-    #[serde(default)]
-    reason: String,
-    rolled_back_by: Option<String>,
-    #[serde(default)]
-    notes: Vec<String>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "camelCase")]
-enum State {
-    Running,
-    Succeeded,
-    Failed,
-}
-
 impl ChangeOptions {
     /// Changes something; see [`WaitOptions::submit`].
     pub(crate) async fn submit(&self, request: Request, running: &[String], done: &str) -> Result<ExitCode> {
@@ -110,8 +87,9 @@ impl WaitOptions {
             return Ok(ExitCode::SUCCESS);
         };
         if self.no_wait {
-            if let Ok(Ok(begun)) = timeout(NOTES_TIMEOUT, marathon.get(format!("deployments/{deployment}"))).await {
-                notes::print(&begun);
+            let status = marathon.get::<DeploymentStatus>(format!("deployments/{deployment}"));
+            if let Ok(Ok(status)) = timeout(NOTES_TIMEOUT, status).await {
+                notes::print(status.notes());
             }
             crate::output::text(deployment)?;
             return Ok(ExitCode::SUCCESS);
@@ -137,7 +115,7 @@ impl WaitOptions {
 /// A server before 0.6 says so by not knowing the deployment that it has just begun.
 async fn had_nothing_to_do(marathon: &Marathon, answer: &Answer) -> bool {
     let Some(id) = answer.deployment.as_ref().filter(|_| !answer.keeps_result) else { return false };
-    matches!(marathon.get(format!("deployments/{id}")).await, Err(Refusal::NotFound(_)))
+    matches!(marathon.require(format!("deployments/{id}")).await, Err(Refusal::NotFound(_)))
 }
 
 /// Waits for a deployment, and until the apps and pods in `running` run. Then it prints `done`, unless that is empty.
@@ -190,29 +168,33 @@ fn continues(deployment: &str) -> String {
     )
 }
 
-/// Why a listed deployment no longer tries one of its releases.
-pub(super) fn failure(deployment: &Value) -> Option<String> {
-    DeploymentStatus::deserialize(deployment).ok()?.progress.iter().find_map(Part::failure)
+fn has_unknown_state(deployment: &str) -> String {
+    format!("deployment {deployment} is in a state that this command does not know; upgrade `proffer`")
 }
 
-/// A deployment for people: how far each app is, or what became of all.
-pub(crate) fn describe(deployment: &Value) -> Result<String> {
-    let look = DeploymentStatus::deserialize(deployment)?;
-    let id = deployment["id"].as_str().unwrap_or_default();
-    let mut text = match look.state {
-        State::Succeeded => format!("deployment {id} is done"),
-        State::Failed => {
-            let next = look.rolled_back_by.map(|next| format!("; deployment {next} reverts its changes"));
-            format!("deployment {id} failed: {}{}", look.reason, next.unwrap_or_default())
+/// A deployment for people: the progress of each app, or the result.
+pub(super) fn describe(id: &str, status: &DeploymentStatus) -> Result<String> {
+    let mut text = match status {
+        DeploymentStatus::Succeeded(_) => format!("deployment {id} is done"),
+        DeploymentStatus::Failed(failed) => {
+            let reason = failed.reason.as_deref().unwrap_or_default();
+            let next = failed.rolled_back_by.as_ref().map(|next| format!("; deployment {next} reverts its changes"));
+            format!("deployment {id} failed: {reason}{}", next.unwrap_or_default())
         }
-        State::Running => {
-            let mut text =
-                format!("deployment {id}, step {} of {}", deployment["currentStep"], deployment["totalSteps"]);
-            look.progress.iter().for_each(|part| text.push_str(&format!("\n  {}", part.in_full())));
+        DeploymentStatus::Running(running) => {
+            let listed = running.listed()?;
+            let mut text = format!("deployment {id}, step {} of {}", listed.current_step, listed.total_steps);
+            for app in &running.progress {
+                text.push_str(&format!("\n  {}", progress::summary(app)));
+                for reason in &app.reasons {
+                    text.push_str(&format!("\n    {reason}"));
+                }
+            }
             text
         }
+        DeploymentStatus::Unknown => bail!(has_unknown_state(id)),
     };
-    for note in &look.notes {
+    for note in status.notes() {
         text.push_str(&format!("\nnote: {note}"));
     }
     Ok(text)
@@ -246,11 +228,8 @@ async fn poll(
     let mut failure: Option<String> = None;
     let mut away_since: Option<Instant> = None;
     loop {
-        let look = match marathon.get(format!("deployments/{id}")).await {
-            Ok(body) => {
-                notes::unprinted(&body).iter().for_each(|line| shown.line(line));
-                DeploymentStatus::deserialize(body)?
-            }
+        let status: DeploymentStatus = match marathon.get(format!("deployments/{id}")).await {
+            Ok(status) => status,
             Err(Refusal::NotFound(_)) => bail!("the result of deployment {id} is no longer known"),
             Err(error) if error.is_passing() => {
                 let now = Instant::now();
@@ -269,30 +248,38 @@ async fn poll(
             Err(error) => return Err(error.into()),
         };
         away_since = None;
-        match (look.state, &failure) {
-            (State::Running, _) => {
-                shown.show(&look.progress);
-                if let Some(why) = look.progress.iter().find_map(Part::failure) {
+        for line in notes::unprinted(status.notes()) {
+            shown.line(&line);
+        }
+        match (status, &failure) {
+            (DeploymentStatus::Running(running), _) => {
+                shown.show(&running.progress);
+                if let Some(why) = progress::failure(&running.progress) {
                     bail!("{why}; apply a corrected definition, or run `proffer deployment rollback {id}`");
                 }
                 if !limits.ignore_crash_loop
-                    && let Some(crash_loop) = look.progress.iter().find_map(|part| part.crash_loop.as_ref())
+                    && let Some(crash_loop) = running.progress.iter().find_map(|app| app.crash_loop.as_ref())
                 {
                     bail!("{crash_loop}; {}, and a corrected definition replaces it", continues(id));
                 }
             }
-            (State::Succeeded, None) => return Ok(()),
-            (State::Succeeded, Some(why)) if look.notes.is_empty() => bail!("{why}; its changes were rolled back"),
-            (State::Succeeded, Some(why)) => bail!("{why}; its changes were rolled back, except as the warnings say"),
-            (State::Failed, Some(why)) => bail!("{why}; the rollback failed too: {}", look.reason),
-            (State::Failed, None) => {
+            (DeploymentStatus::Succeeded(_), None) => return Ok(()),
+            (DeploymentStatus::Succeeded(rollback), Some(why)) => {
+                let exception = if rollback.notes.is_empty() { "" } else { ", except as the warnings say" };
+                bail!("{why}; its changes were rolled back{exception}")
+            }
+            (DeploymentStatus::Failed(rollback), Some(why)) => {
+                bail!("{why}; the rollback failed too: {}", rollback.reason.unwrap_or_default())
+            }
+            (DeploymentStatus::Failed(failed), None) => {
                 shown.explain();
-                let why = format!("deployment {id} failed: {}", look.reason);
-                let Some(rollback) = look.rolled_back_by else { bail!(why) };
+                let why = format!("deployment {id} failed: {}", failed.reason.unwrap_or_default());
+                let Some(rollback) = failed.rolled_back_by else { bail!(why) };
                 shown.say(&format!("{why}; rolling back its changes"));
                 *id = rollback;
                 failure = Some(why);
             }
+            (DeploymentStatus::Unknown, _) => bail!(has_unknown_state(id)),
         }
         sleep(POLL).await;
     }
@@ -328,6 +315,8 @@ mod tests {
     async fn a_deployment_without_a_result_has_not_succeeded() {
         let why = follow_states(&["unknown"]).await.unwrap_err();
         assert_eq!(why.to_string(), "the result of deployment d is no longer known");
+        let why = follow_states(&["paused"]).await.unwrap_err();
+        assert_eq!(why.to_string(), has_unknown_state("d"));
     }
 
     #[tokio::test]

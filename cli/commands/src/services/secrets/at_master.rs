@@ -2,8 +2,11 @@
 
 use crate::services::ids::Id;
 use anyhow::Result;
+use marathon_lite_api::{
+    WithJson,
+    secrets::{Entry, Version},
+};
 use proffer_framework::operator::{Operator, v1};
-use serde_json::{Value, json};
 use v1::{change_secret_request::Change, secret_service_client::SecretServiceClient};
 
 /// The masters' names of one kind: `secret` or `config`.
@@ -33,7 +36,7 @@ impl Store<'_> {
     }
 
     /// The entry of one path, or all.
-    pub(super) async fn list(&mut self, path: Option<&Id>) -> Result<Vec<Value>> {
+    pub(super) async fn list(&mut self, path: Option<&Id>) -> Result<Vec<WithJson<Entry>>> {
         let name = path.map(|path| self.name(path)).unwrap_or_default();
         let prefix = format!("{}:", self.kind);
         let mut request = v1::ListSecretsRequest { name, after: prefix.clone() };
@@ -51,16 +54,16 @@ impl Store<'_> {
     }
 }
 
-fn render(path: &str, record: &v1::SecretRecord) -> Value {
+fn render(path: &str, record: &v1::SecretRecord) -> WithJson<Entry> {
     let versions = record.versions.iter().rev().map(|version| {
         let created = jiff::Timestamp::from_millisecond(version.created_ms.cast_signed()).unwrap_or_default();
-        json!({
-            "version": version.number,
-            "createdAt": format!("{created:.3}"),
-            "createdBy": Some(&version.principal).filter(|principal| !principal.is_empty()),
-            "encrypted": record.name.starts_with("secret:"),
-            "usedBy": [],
+        WithJson::new(Version {
+            version: version.number,
+            created_at: format!("{created:.3}"),
+            created_by: Some(version.principal.clone()).filter(|principal| !principal.is_empty()),
+            encrypted: Some(record.name.starts_with("secret:")),
+            used_by: Vec::new(),
         })
     });
-    json!({"path": path, "version": record.current, "versions": versions.collect::<Vec<_>>()})
+    WithJson::new(Entry { path: path.to_owned(), version: record.current, versions: versions.collect() })
 }

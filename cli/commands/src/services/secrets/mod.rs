@@ -12,20 +12,22 @@ use super::{
     refusal::Refusal,
 };
 use crate::{output::Output, usage};
-use anyhow::{Context, Result};
+use anyhow::Result;
 use at_master::Store;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use clap::{Args, Subcommand};
+use marathon_lite_api::{
+    WithJson,
+    secrets::{Entry, NewValue, StoredValue},
+};
 use proffer_framework::operator::{OperatorError, v1::change_secret_request::Change};
 use proto_types::refusal_code::RefusalCode;
 use reqwest::Method;
-use serde_json::{Value, json};
 use std::{
     io::{self, Write},
     path::PathBuf,
     process::ExitCode,
 };
-use tables::Entry;
 
 /// What `secret` takes.
 #[derive(Debug, Args)]
@@ -124,8 +126,9 @@ pub(crate) async fn secret(options: SecretOptions) -> Result<ExitCode> {
     match options.action {
         SecretAction::Set { change, path, file } => {
             let code = set("secret", &change, &path, &input::secret(&file)?).await?;
-            let stored = change.wait.marathon.client()?.get(format!("secrets/{path}")).await;
-            if stored.is_ok_and(|stored| stored["versions"][0]["encrypted"] == false) {
+            let stored = change.wait.marathon.client()?.get::<Entry>(format!("secrets/{path}")).await;
+            let newest = stored.ok().and_then(|entry| entry.versions.into_iter().next());
+            if newest.is_some_and(|version| version.value.encrypted == Some(false)) {
                 eprintln!(
                     "proffer: warning: {path} is stored unencrypted, because marathon-lite does not have the cluster's \
                      key; restart marathon-lite with --join to encrypt it"
@@ -147,8 +150,8 @@ pub(crate) async fn config(options: ConfigOptions) -> Result<ExitCode> {
         ConfigAction::Show { marathon, path, number } => {
             let of_marathon = async {
                 let request = with_version(Request::get(format!("config-values/{path}")), number);
-                let body = marathon.client()?.ask(request).await?.body;
-                Ok(BASE64_STANDARD.decode(body["base64"].as_str().context("the answer has no value")?)?)
+                let stored: StoredValue = marathon.client()?.fetch(request).await?;
+                Ok(BASE64_STANDARD.decode(stored.base64)?)
             };
             let value =
                 or_at_master(&marathon, "config", of_marathon, async |store| store.read(&path, number).await).await?;
@@ -162,7 +165,7 @@ pub(crate) async fn config(options: ConfigOptions) -> Result<ExitCode> {
 
 /// `kind` is `secret` or `config`.
 async fn set(kind: &str, change: &ChangeOptions, path: &Id, value: &[u8]) -> Result<ExitCode> {
-    let body = json!({"base64": BASE64_STANDARD.encode(value)});
+    let body = NewValue { base64: BASE64_STANDARD.encode(value) };
     let request = Request::new(Method::PUT, format!("{kind}s/{path}")).json(body);
     submit(kind, change, path, (request, Change::Set(value.to_vec())), "is set").await
 }
@@ -206,34 +209,34 @@ async fn or_at_master<T>(
 
 /// The apps and pods that use any version of a path.
 async fn users(kind: &str, change: &ChangeOptions, path: &Id) -> Result<Vec<String>> {
-    let entry = match change.wait.marathon.client()?.get(format!("{kind}s/{path}")).await {
+    let entry: Entry = match change.wait.marathon.client()?.get(format!("{kind}s/{path}")).await {
         // The change itself gets the refusal, and its entry in the audit log.
         Err(Refusal::NotFound(_) | Refusal::Other { code: RefusalCode::Forbidden, .. }) => return Ok(Vec::new()),
         answer => answer?,
     };
-    let users = entry["versions"].as_array().into_iter().flatten().filter_map(|version| version["usedBy"].as_array());
-    Ok(users.flatten().filter_map(|id| id.as_str().map(str::to_owned)).collect())
+    Ok(entry.users().map(str::to_owned).collect())
 }
 
 async fn run(kind: &str, action: Action) -> Result<ExitCode> {
     match action {
         Action::List(options) => {
             let fetch = async |marathon: &Marathon| {
-                let of_marathon =
-                    async { Ok(marathon.get(format!("{kind}s")).await?.as_array().cloned().unwrap_or_default()) };
-                let all =
+                let of_marathon = async { Ok(marathon.get::<Vec<WithJson<Entry>>>(format!("{kind}s")).await?) };
+                let entries =
                     or_at_master(&options.marathon, kind, of_marathon, async |store| store.list(None).await).await;
                 let other =
                     |why: anyhow::Error| Refusal::Other { code: RefusalCode::Failed, message: format!("{why:#}") };
-                Ok(all.map_err(|why| why.downcast().unwrap_or_else(other))?.into_iter().map(Entry).collect::<Vec<_>>())
+                entries.map_err(|why| why.downcast().unwrap_or_else(other))
             };
             lists::show(&options, fetch).await
         }
         Action::Versions { marathon, json, path } => {
-            let of_marathon = async { Ok(marathon.client()?.get(format!("{kind}s/{path}")).await?) };
-            let of_master =
-                async |store: &mut Store<'_>| Ok(store.list(Some(&path)).await?.pop().unwrap_or(Value::Null));
-            Output::new(json).list(&Entry(or_at_master(&marathon, kind, of_marathon, of_master).await?).versions())?;
+            let of_marathon = async { Ok(marathon.client()?.get::<Entry>(format!("{kind}s/{path}")).await?) };
+            let of_master = async |store: &mut Store<'_>| {
+                Ok(store.list(Some(&path)).await?.pop().map(|entry| entry.value).unwrap_or_default())
+            };
+            let entry = or_at_master(&marathon, kind, of_marathon, of_master).await?;
+            Output::new(json).list(&tables::versions(entry))?;
             Ok(ExitCode::SUCCESS)
         }
         Action::Rollback { change, path, to } => {

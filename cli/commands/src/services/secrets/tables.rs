@@ -1,61 +1,59 @@
 //! The lists of secrets, configuration files and their versions.
 
 use crate::{output::Listed, services::app::since};
+use marathon_lite_api::{
+    WithJson,
+    secrets::{Entry, Version},
+};
 use serde_json::Value;
 
-/// A secret or configuration file as the server shows it.
-pub(super) struct Entry(pub(super) Value);
-
-pub(super) struct Version {
-    shown: Value,
+pub(super) struct VersionRow {
+    listed: WithJson<Version>,
     is_current: bool,
 }
 
-impl Entry {
-    /// The newest first.
-    pub(super) fn versions(&self) -> Vec<Version> {
-        let version = |one: &Value| Version { shown: one.clone(), is_current: one["version"] == self.0["version"] };
-        self.0["versions"].as_array().into_iter().flatten().map(version).collect()
-    }
+/// The versions of an entry. The newest comes first.
+pub(super) fn versions(entry: Entry) -> Vec<VersionRow> {
+    let row = |listed: WithJson<Version>| VersionRow { is_current: listed.value.version == entry.version, listed };
+    entry.versions.into_iter().map(row).collect()
 }
 
-impl Listed for Entry {
+impl Listed for WithJson<Entry> {
     const COLUMNS: &'static [&'static str] = &["path", "#version", "created", "used by"];
 
     fn cells(&self) -> Vec<String> {
-        let versions = self.versions();
-        let created = versions.iter().find(|one| one.is_current).map(|one| since(&one.shown["createdAt"]));
-        let path = self.0["path"].as_str().unwrap_or_default().to_owned();
-        vec![path, self.0["version"].to_string(), created.unwrap_or_default(), users(&versions)]
+        let entry = &self.value;
+        let created = entry.current().map(|version| since(&version.created_at));
+        vec![entry.path.clone(), entry.version.to_string(), created.unwrap_or_default(), users(entry.users())]
     }
 
     fn json(&self) -> Value {
-        self.0.clone()
+        self.json.clone()
     }
 }
 
-impl Listed for Version {
+impl Listed for VersionRow {
     const COLUMNS: &'static [&'static str] = &["#version", "state", "created", "by", "used by"];
 
     fn cells(&self) -> Vec<String> {
+        let version = &self.listed.value;
         vec![
-            self.shown["version"].to_string(),
+            version.version.to_string(),
             if self.is_current { "CURRENT" } else { "PAST" }.to_owned(),
-            since(&self.shown["createdAt"]),
-            self.shown["createdBy"].as_str().unwrap_or("-").to_owned(),
-            users(std::slice::from_ref(self)),
+            since(&version.created_at),
+            version.created_by.as_deref().unwrap_or("-").to_owned(),
+            users(version.used_by.iter().map(String::as_str)),
         ]
     }
 
     fn json(&self) -> Value {
-        let mut shown = self.shown.clone();
-        shown["current"] = self.is_current.into();
-        shown
+        let mut json = self.listed.json.clone();
+        json["current"] = self.is_current.into();
+        json
     }
 }
 
-fn users(versions: &[Version]) -> String {
-    let lists = versions.iter().filter_map(|one| one.shown["usedBy"].as_array());
-    let users: Vec<&str> = lists.flatten().filter_map(Value::as_str).collect();
-    if users.is_empty() { "-".to_owned() } else { users.join(", ") }
+fn users<'a>(ids: impl Iterator<Item = &'a str>) -> String {
+    let ids: Vec<&str> = ids.collect();
+    if ids.is_empty() { "-".to_owned() } else { ids.join(", ") }
 }

@@ -13,6 +13,7 @@ use crate::{
 };
 use anyhow::Result;
 use futures::{StreamExt, stream::FuturesUnordered};
+use marathon_lite_api::{apps::SingleApp, explanations::BriefExplanation, pods::Pod};
 use proffer_client::printable;
 use proffer_framework::operator::{
     Operator, OperatorError, TaskFilter,
@@ -218,11 +219,11 @@ async fn may_start_more(operator: &mut Operator, tasks: &Tasks) -> bool {
 
 /// False only for a run-once app or pod whose runs have all ended.
 async fn has_more_runs(marathon: &Marathon, path: &str) -> Result<bool, Refusal> {
-    let runs = marathon.get(format!("explain/{path}")).await?["runs"].take();
-    let Some((succeeded, failed)) = runs["succeeded"].as_u64().zip(runs["failed"].as_u64()) else { return Ok(true) };
-    let wanted = match marathon.get(format!("apps/{path}")).await {
-        Err(Refusal::NotFound(_)) => marathon.get(format!("pods/{path}")).await?["scaling"]["instances"].as_u64(),
-        app => app?["app"]["instances"].as_u64(),
+    let explanation: BriefExplanation = marathon.get(format!("explain/{path}")).await?;
+    let Some(runs) = explanation.runs else { return Ok(true) };
+    let wanted = match marathon.get::<SingleApp>(format!("apps/{path}")).await {
+        Err(Refusal::NotFound(_)) => marathon.get::<Pod>(format!("pods/{path}")).await?.instances(),
+        answer => answer?.app.value.instances,
     };
-    Ok(succeeded + failed < wanted.unwrap_or(1))
+    Ok(runs.ended() < wanted)
 }
