@@ -1,4 +1,4 @@
-//! What marathon-lite does.
+//! The effects of marathon-lite's core, and its answers to commands.
 
 use super::RequestId;
 use crate::{
@@ -17,30 +17,31 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+/// An action that the driver carries out for the core.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Body {
     Accept(Acceptance),
-    /// Have the master make or change a reservation; it is answered with [`super::Input::Reservation`].
+    /// Ask the master to create or change a reservation. It answers with [`super::Input::Reservation`].
     Reserve(AgentId, Box<ReservationInfo>),
-    /// Give a reservation back, with its data; it is answered with [`super::Input::Reservation`].
+    /// Ask the master to release a reservation and delete its data. It answers with [`super::Input::Reservation`].
     Unreserve(AgentId, ReservationId),
-    /// Ask the master which volumes exist. It must be answered with [`super::Input::Volumes`].
+    /// Ask the master which volumes exist. The driver must answer with [`super::Input::Volumes`].
     ListVolumes,
-    /// Refuse offers for so long.
+    /// Decline offers. The master does not offer their resources again for this time.
     Decline(Vec<OfferId>, Duration),
-    /// Kill a task, so.
+    /// Kill a task with this policy.
     Kill(TaskId, KillPolicy),
-    /// An update was taken in.
+    /// Acknowledge a status update.
     Acknowledge(TaskStatus),
-    /// No offers are wanted.
+    /// Ask the master to send no more offers.
     Suppress,
-    /// Offers are wanted, also of what was refused.
+    /// Ask the master for offers again, including the resources that were declined.
     Revive,
-    /// Offers are wanted for these roles from now on, and for no others.
+    /// Replace the roles for which the framework gets offers.
     SetRoles(Vec<Role>),
-    /// Tell the master what the launch queue waits for. The list replaces the one before.
+    /// Tell the master what the launch queue waits for. The list replaces the previous one.
     SetDemands(Vec<Demand>),
-    /// Ask what became of tasks; of none: of all.
+    /// Ask the master for the states of these tasks. An empty list asks for all tasks.
     Reconcile(Vec<Query>),
     /// Ask the master for the free resources of all agents. It answers with [`super::Input::FreeResources`], or not at all.
     ListFreeResources {
@@ -51,11 +52,11 @@ pub enum Body {
     },
     /// Ask the master for the CPU use of these apps' tasks. It answers with [`super::Input::CpuUsage`], or not at all.
     ListCpuUsage(proto_types::FrameworkId, Vec<PathId>),
-    /// Ask an instance again and again, until told to stop.
+    /// Repeat the health check with this index for an instance, until [`Self::StopProbes`].
     StartHealthProbe(TaskId, usize, Probe),
-    /// As long as it is not ready.
+    /// Repeat an instance's readiness check until the instance is ready.
     StartReadinessProbe(TaskId, Probe),
-    /// Ask it no more, with any check.
+    /// Stop all health and readiness checks of an instance.
     StopProbes(TaskId),
     Reply(RequestId, Result<Answer, Refused>),
     Publish(Event),
@@ -65,17 +66,17 @@ pub enum Body {
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Answer {
-    /// A deployment was begun; or there was nothing to do, and it is over already.
+    /// A deployment has begun. If it had nothing to do, it has already ended.
     Deployed {
         deployment: DeploymentId,
-        /// The version of the root that it leads to.
+        /// The version of the root group that the deployment leads to.
         version: Timestamp,
-        /// The app as it was sent, before ports were assigned, where one was made.
+        /// The app that the request has created, if any. It is as the client sent it, without assigned ports.
         created: Option<Arc<AppDefinition>>,
     },
-    /// What would be done.
+    /// The deployment that a dry run has planned.
     Planned(Box<Deployment>),
-    /// These are being killed.
+    /// These instances are being killed.
     Killed(Vec<Arc<Instance>>),
     /// These volumes were created or changed.
     Volumes(Vec<proto_types::VolumeId>),
@@ -84,17 +85,17 @@ pub enum Answer {
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Refused {
-    /// What was sent is wrong.
+    /// The body of the request is invalid.
     Request(Refusal),
-    /// It is not there: the message says what.
+    /// The object that the message names does not exist.
     NotFound(String),
-    /// It is there already: the message says what.
+    /// The state of an object does not allow the request. For example, the object exists already.
     Conflict(String),
     /// The state does not allow the request now, but will change by itself.
     Busy(String),
     /// The request cannot be carried out. The message says why.
     Argument(String),
-    /// These deployments are in the way.
+    /// These deployments are changing the same apps or pods.
     Locked(Vec<DeploymentId>),
     /// The message says which limit is reached.
     TooManyDeployments(String),
@@ -116,7 +117,7 @@ impl Action for Body {
             | Self::ListVolumes
             | Self::Kill(..)
             | Self::Acknowledge(_)
-            // Asked before its launch left, an instance would be said not to exist.
+            // If the query overtook a launch, the master would answer that the task does not exist.
             | Self::Reconcile(_)
             // A lower count must not overtake the launch that uses the kept room.
             | Self::SetDemands(_)

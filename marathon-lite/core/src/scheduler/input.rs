@@ -1,4 +1,4 @@
-//! What marathon-lite reacts to.
+//! The inputs of marathon-lite's core.
 
 use crate::{
     app::{PathId, Timestamp},
@@ -12,42 +12,42 @@ use proto_types::{AgentId, ReservationId, SchedulerEvent, TaskId};
 use serde_json::Value;
 use std::sync::Arc;
 
-/// Names a request until it is answered.
+/// Identifies a request until the core has answered it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId(pub u64);
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Input {
-    /// A client that needs no credential wants something; it is answered with [`super::Body::Reply`].
+    /// A command whose permissions are not checked. The core answers with [`super::Body::Reply`].
     Command {
         request: RequestId,
         command: Command,
     },
-    /// The same from a client whose permissions count.
+    /// A command that the core checks against the permissions of its caller.
     CommandOf {
         caller: Arc<Identity>,
         request: RequestId,
         command: Command,
     },
     Scheduler(SchedulerEvent),
-    /// An operator has seen the report about a restore.
+    /// An operator has confirmed the report about a restore from a backup.
     ConfirmRestore,
-    /// The master answered about the reservation of instances with data.
+    /// The master has answered [`super::Body::Reserve`] or [`super::Body::Unreserve`].
     Reservation {
         agent: AgentId,
         reservation: ReservationId,
         outcome: ReservationOutcome,
     },
-    /// The answer to [`super::Body::ListVolumes`]. None: the master gave none.
+    /// The result of [`super::Body::ListVolumes`]. There is no list if the call has failed.
     Volumes(Option<VolumeList>),
-    /// A health check of an instance was answered.
+    /// A health check of an instance has a result.
     Health {
         instance: TaskId,
-        /// Which of the app's health checks.
+        /// The index of the check among the app's health checks.
         check: usize,
         result: ProbeResult,
     },
-    /// A readiness check of an instance was answered: HTTP status, content type and body; or why there is no answer.
+    /// A readiness check of an instance has got a response, or has failed.
     Readiness {
         instance: TaskId,
         response: ReadinessResponse,
@@ -56,7 +56,7 @@ pub enum Input {
     VolumeAgents(Box<Scenario>),
     /// The master has answered [`super::Body::ListFreeResources`].
     FreeResources {
-        /// When it was asked.
+        /// When the core asked the master.
         asked: Timestamp,
         /// The free resources, including those in offers.
         scenario: Box<Scenario>,
@@ -65,61 +65,61 @@ pub enum Input {
     CpuUsage(std::collections::BTreeMap<TaskId, u64>),
     /// The load balancers that the master lists, and whether each of them can report its traffic.
     Balancers(std::collections::BTreeMap<String, bool>),
-    /// Time passes; several times a second.
+    /// The driver sends this several times a second, so that the core can act on deadlines.
     Tick,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Command {
-    /// Change what is wanted.
+    /// Change the definitions of apps, pods or groups.
     Edit {
         edit: Edit,
         force: Force,
-        /// Only say what would be done.
+        /// Whether the core only returns the plan, and changes nothing.
         dry_run: bool,
     },
     /// Kill instances, of one app or of several.
     KillInstances {
         instances: Vec<TaskId>,
-        /// Whether the apps want so many fewer afterwards.
+        /// Whether the apps are scaled down, so that the instances are not replaced.
         scale: bool,
-        /// Whether their data and reservations go too. Then they are not drained.
+        /// Whether the instances give up their volumes and reservations. Such instances are not drained.
         wipe: bool,
-        /// Cancel deployments that are in the way, and do not wait for load balancers either.
+        /// Whether conflicting deployments are cancelled, and the kill does not wait for load balancers.
         force: bool,
     },
-    /// A load balancer has taken an instance out of use that is being killed: nobody uses it any more.
+    /// A load balancer has drained an instance that is being killed, so it has no more connections to it.
     TakenOut {
-        /// Which, or one of its tasks.
+        /// The id of the instance, or of one of its tasks.
         task: TaskId,
-        /// Which load balancer says so.
+        /// The name of the load balancer.
         balancer: String,
-        /// How many have to say so.
+        /// The number of load balancers that must report this before the instance is killed.
         balancers: u32,
     },
-    /// End a deployment: with `revert` by another one back, else leaving everything as it is.
+    /// Cancel a deployment.
     EndDeployment {
         id: DeploymentId,
-        /// Whether what it changed is changed back.
+        /// Whether a new deployment reverts its changes. Otherwise they stay.
         revert: bool,
     },
-    /// Let the canaries of a deployment go on that wait for it.
+    /// Promote the canaries of a deployment that wait for promotion.
     Promote(DeploymentId),
     /// A load balancer says how much traffic it sends to apps.
     ReportTraffic { balancer: String, apps: std::collections::BTreeMap<PathId, super::Traffic> },
     /// A load balancer names the unfinished releases that it could not serve.
     ReportObjections { balancer: String, apps: std::collections::BTreeMap<PathId, super::Objection> },
-    /// Why a load balancer does not serve these apps as they ask.
+    /// A load balancer says why it does not serve these apps as their labels ask.
     ReportUnserved { balancer: String, apps: std::collections::BTreeMap<PathId, String> },
-    /// Spread the apps and pods at or below a path evenly. Without a limit: stop doing that.
+    /// Spread the apps and pods at or below a path evenly. A command without a limit stops the rebalancing.
     Rebalance { path: PathId, max_per_hour: Option<std::num::NonZeroU32> },
     /// Change a persistent volume.
     Volume(super::VolumeCommand),
-    /// Launch an app again at once, whatever failed before.
+    /// Reset an app's launch delay, so that it is launched at once despite earlier failures.
     ResetDelay(PathId),
     /// A framework names all versions of secrets and configuration files that its jobs need.
     HoldSecrets { framework: String, holds: crate::secrets::Holds },
-    /// Change a secret or configuration file, and deploy its users.
+    /// Change a secret or configuration file, and deploy the apps and pods that use it.
     Secret { name: crate::secrets::Name, change: super::SecretChange, force: Force },
 }
 
@@ -127,7 +127,7 @@ pub enum Command {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Force {
     Never,
-    /// Only if each of them waits for a release that does not work.
+    /// The change cancels them only if each of them waits for a release that does not work.
     IfFailing,
     Always,
 }
@@ -138,7 +138,7 @@ impl From<bool> for Force {
     }
 }
 
-/// A change of what is wanted. Bodies are JSON as clients send it.
+/// A change of the definitions. Each body is the JSON that the client has sent.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Edit {
     /// `POST /v2/apps`.
@@ -147,18 +147,18 @@ pub enum Edit {
     UpdateApp {
         id: PathId,
         body: Value,
-        /// Whether fields that are not named stay as they are.
+        /// Whether the fields that the body leaves out keep their values.
         partial: bool,
-        /// Whether it is made if it is not there.
+        /// Whether the app is created if it does not exist.
         create: bool,
     },
     /// `PUT` and `PATCH /v2/apps`.
     UpdateApps {
-        /// The body, an array.
+        /// An array of app definitions.
         body: Value,
-        /// Whether fields that are not named stay as they are.
+        /// Whether the fields that the body leaves out keep their values.
         partial: bool,
-        /// Whether those are made that are not there.
+        /// Whether the apps that do not exist are created.
         create: bool,
     },
     /// `DELETE /v2/apps/{id}`.
@@ -167,7 +167,7 @@ pub enum Edit {
     RestartApp(PathId),
     /// `POST /v2/groups[/{id}]`.
     CreateGroup {
-        /// Below which.
+        /// The group against which a relative id in the body is resolved.
         id: PathId,
         body: Value,
     },
@@ -184,10 +184,10 @@ pub enum Edit {
     /// `POST /v2/rollback/{id}`, for an app, a pod or a group.
     RollBack {
         id: PathId,
-        /// None: undo the last release of the app or pod.
+        /// Without a version, the rollback undoes the last release of the app or pod.
         version: Option<Timestamp>,
     },
-    /// `PUT /v2/apply`: the `apps`, `groups` and `pods` of the body become what it says, all at once.
+    /// `PUT /v2/apply`: one deployment makes apps, groups and pods match the definitions in the body.
     Apply(Value),
 }
 

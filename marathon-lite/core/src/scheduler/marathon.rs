@@ -1,4 +1,4 @@
-//! The state, and what goes on when something happens.
+//! The state of marathon-lite's core, and the handling of each input.
 
 use super::deployments::migrations::RunOnceDependencies;
 use super::{
@@ -25,19 +25,18 @@ use durable_core::{Effect, Machine, Outbox};
 use proto_types::{Now, SchedulerEvent, time::Monotonic};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-/// Apps with more instances than this are looked at when time passes, not at every report: a report on one of ten
-/// thousand instances then costs as little as any other.
+/// An app with more instances than this is only converged at ticks. This keeps a status update cheap, even if its app
+/// has ten thousand instances.
 const LARGE_APP: u32 = 100;
 
-/// A master that is just back itself may not know for long how some instances do. After this time a new leader takes them
-/// as they were stored.
+/// A master that has just restarted may not know the states of some instances for a long time. After this time, a new
+/// leader trusts their stored states.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Everything that marathon-lite knows and does, as one value: what happens goes in with the time, what is to be done
-/// comes out.
+/// The whole state of marathon-lite. It takes an input and the time, and returns effects.
 ///
-/// **Architecture invariant:** persist before act. A launch, a kill, an acknowledgement and an answer carry the commit
-/// that they rest on; so a leader that begins with any prefix of the commits finds everything that acts on the world.
+/// **Architecture invariant:** the core stores before it acts. Each launch, kill, acknowledgement and answer names the
+/// commit that must be stored first. So a new leader finds the cause of every action that its predecessor has taken.
 #[derive(Debug)]
 pub struct Marathon {
     pub(super) config: Config,
@@ -49,7 +48,7 @@ pub struct Marathon {
     pub(super) volumes: super::volumes::VolumeWork,
     pub(super) drains: Drains,
     pub(super) fallbacks: Fallbacks,
-    /// When the states of releases may change, even if nothing happens.
+    /// The times at which the release of an app or pod must be checked again, even without an input.
     pub(super) release_checks: BTreeSet<(Timestamp, PathId)>,
     pub(super) demands: Demands,
     pub(super) run_once_dependencies: RunOnceDependencies,
@@ -60,19 +59,19 @@ pub struct Marathon {
     pub(super) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
     pub(super) now: Now,
-    /// Apps and pods that are to be looked at.
+    /// The apps and pods that have changed, and must be converged.
     pub(super) dirty: BTreeSet<PathId>,
-    /// Those of them that wait for the next tick.
+    /// The changed apps and pods that wait for the next tick, because they are larger than [`LARGE_APP`].
     pub(super) dirty_large: BTreeSet<PathId>,
-    /// Deployments that are to be looked at.
+    /// The deployments that may be able to advance.
     pub(super) dirty_deployments: BTreeSet<DeploymentId>,
     /// The stored instances whose state this leader has not confirmed yet.
     pub(super) unconfirmed: Unconfirmed,
-    /// Whether the subscription stands.
+    /// Whether the framework is subscribed to the master.
     pub(super) subscribed: bool,
-    /// When deployments were last watched.
+    /// When the deadlines of deployments were last checked.
     pub(super) watched: Monotonic,
-    /// When the master was last asked about everything.
+    /// When the master was last asked for the states of all known instances.
     pub(super) reconciled: Monotonic,
 }
 
@@ -139,7 +138,7 @@ impl Marathon {
             SchedulerEvent::DemandsUnsupported => self.queue.has_demands = false,
             SchedulerEvent::OfferDetails(details) => self.demands.details = details,
             SchedulerEvent::Offers(offers) => self.on_offers(offers),
-            // Offers are used or refused at once, so none is held; one that is gone is refused by the master.
+            // The master refuses a launch on a rescinded offer, so the core need not act here.
             SchedulerEvent::Rescinded(_) => {}
             SchedulerEvent::Update(status) => self.on_update(status),
             SchedulerEvent::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
@@ -193,7 +192,7 @@ impl Marathon {
         }
     }
 
-    /// Looks at what changed, until nothing does any more.
+    /// Converges the dirty apps and advances the dirty deployments, until none is left.
     fn work(&mut self, all: bool) {
         loop {
             while let Some(app) = self.dirty.pop_first() {
@@ -229,7 +228,7 @@ impl Marathon {
         self.watch_volumes();
     }
 
-    /// A new leader takes up everything where it is.
+    /// Lets a new leader continue the work that it finds in the stored state.
     pub(super) fn resume_work(&mut self) {
         self.record_again();
         self.begin_restore_grace();
@@ -237,7 +236,7 @@ impl Marathon {
         self.dirty_deployments.extend(self.view.deployments.keys().cloned());
         self.dirty.extend(self.view.root.apps().map(|app| app.id.clone()));
         self.dirty.extend(self.view.root.pods().map(|pod| pod.id.clone()));
-        // Those too whose app is gone.
+        // Instances and locks may belong to apps that no longer exist.
         self.dirty.extend(self.instances.by_app().keys().cloned());
         self.dirty.extend(self.view.locks.keys().cloned());
         for instance in self.instances.by_app().clone().values().flat_map(|all| all.values()) {
@@ -270,7 +269,7 @@ impl Marathon {
         self.view.reservations = self.reservations.clone();
     }
 
-    /// The time for records.
+    /// The wall-clock time of the current input.
     pub(super) const fn wall(&self) -> Timestamp {
         Timestamp::from_millis(self.now.wall.0)
     }

@@ -1,4 +1,4 @@
-//! What readers see: a snapshot that costs nothing to take, for its maps share what did not change.
+//! The snapshot from which the API answers. It is cheap to copy, because its maps share their unchanged parts.
 
 use crate::{
     app::{AppDefinition, PathId, Timestamp},
@@ -22,35 +22,36 @@ use std::sync::Arc;
 /// Everything that the API shows.
 #[derive(Debug, Clone)]
 pub struct View {
-    /// What is wanted.
+    /// The current definitions of all groups, apps and pods.
     pub root: Root,
     pub framework: Option<FrameworkId>,
     pub settings: Arc<Settings>,
     /// The instances of each app and pod that has any.
     pub instances: OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,
-    /// The reservations with their volumes, also of apps and pods that are gone.
+    /// The reservations with their volumes, including those of removed apps and pods.
     pub reservations: Reservations,
     /// The deployments that are under way, by their id.
     pub deployments: OrdMap<DeploymentId, Arc<Deployment>>,
     /// The apps and pods that these deployments change.
     pub locks: OrdMap<PathId, Lock>,
-    /// What became of the last ones that are over.
+    /// The results of the latest deployments that have ended.
     pub ended: OrdMap<DeploymentId, Arc<Ended>>,
-    /// What waits to be launched.
+    /// The launch queue: the apps and pods that wait for offers.
     pub queue: OrdMap<PathId, Arc<QueueItem>>,
     /// The last failure of each app.
     pub failures: OrdMap<PathId, TaskFailure>,
-    /// How often instances of each app had to be started again; none: never.
+    /// The restarts of each app's instances. An app without restarts has no entry.
     pub restarts: OrdMap<PathId, Restarts>,
-    /// How far apps are that run to their end.
+    /// The progress of each run-once app.
     pub runs: OrdMap<PathId, RunProgress>,
-    /// The run-once app for whose success the release of an app or pod waits.
+    /// For each app or pod whose release waits for a run-once app to succeed, the id of that run-once app.
     pub awaited: OrdMap<PathId, PathId>,
     /// How the server chooses the number of an app's instances, in sentences.
     pub scaling: OrdMap<PathId, Vec<String>>,
     /// Since when the launches of an app or pod have been dropped, without a start in between.
     pub dropped_since: OrdMap<PathId, Timestamp>,
-    /// The apps whose load needs more than their maximum of instances: since when, and the most that it needed.
+    /// The apps whose load needs more instances than their maximum. Each has the time at which that began, and the
+    /// highest number that it has needed.
     pub at_maximum: OrdMap<PathId, (Timestamp, u32)>,
     /// The requests of each app that a load balancer has reported.
     pub traffic: OrdMap<PathId, Arc<crate::traffic::AppTraffic>>,
@@ -66,21 +67,21 @@ pub struct View {
     pub unserved: OrdMap<PathId, (String, Timestamp)>,
     /// The images that the versions of each app and pod run.
     pub images: OrdMap<PathId, Arc<super::instances::images::PinnedImages>>,
-    /// The versions of each app that are kept, the newest last.
+    /// The stored versions of each app. The newest comes last.
     pub app_versions: OrdMap<PathId, OrdMap<Timestamp, Arc<AppDefinition>>>,
-    /// Of each pod.
+    /// The stored versions of each pod.
     pub pod_versions: OrdMap<PathId, OrdMap<Timestamp, Arc<PodDefinition>>>,
-    /// Of the root group.
+    /// The stored versions of the root group.
     pub root_versions: crate::group::RootHistory,
-    /// What a restore has changed. Empty in a part of the view.
+    /// The changes that a restore from a backup has made. [`Self::within`] leaves this empty.
     pub restore: Restore,
-    /// The stored secrets and configuration files. Empty in a part of the view.
+    /// The stored secrets and configuration files. [`Self::within`] leaves this empty.
     pub secrets: Catalog,
 }
 
 impl View {
-    /// The part that is in a scope. Earlier versions of the root stay whole, because few requests read one: see
-    /// [`Root::within`].
+    /// The part of the view that is in a scope. Earlier versions of the root group stay complete, because few requests
+    /// read one. Those requests must call [`Root::within`].
     #[must_use]
     pub fn within(&self, scope: &Scope) -> Self {
         let deployments = self.deployments.iter().filter_map(|(id, one)| Some((id.clone(), part_of(one, scope)?)));
@@ -141,19 +142,19 @@ impl View {
         is_unfinished.then_some(lock.kind)
     }
 
-    /// The app or pod that an instance was launched from, as far as that is known.
+    /// The definition from which an instance was launched, if it is still known.
     #[must_use]
     pub fn spec_of(&self, instance: &Instance) -> Option<RunSpec> {
         let id = &instance.app;
         let config = instance.config_version;
         let now = RunSpec::find(&self.root, id).filter(|spec| spec.config_version() == config);
-        // What is being stopped has no versions any more.
+        // A removed app has no stored versions, so only its deployment still has the definition.
         let before = || RunSpec::find(&self.deployment_of(id)?.original, id);
         now.or_else(|| self.kept_spec(instance)).or_else(|| self.release(id, config)).or_else(before)
     }
 
-    /// The app or pod as it was when an instance was launched from it, if that version is kept. One that was only scaled since may
-    /// stand for it.
+    /// The stored version from which an instance was launched. If that is gone, this returns the version that
+    /// introduced the same configuration.
     #[must_use]
     pub fn kept_spec(&self, instance: &Instance) -> Option<RunSpec> {
         [instance.version, instance.config_version].into_iter().find_map(|version| {
@@ -163,7 +164,7 @@ impl View {
     }
 }
 
-/// A deployment with only its actions in a scope; none: it has none there. Its steps keep their numbers.
+/// A deployment with only its actions in a scope, if it has any there. Its steps keep their numbers.
 fn part_of(deployment: &Deployment, scope: &Scope) -> Option<Arc<Deployment>> {
     let own =
         |step: &Step| Step { actions: step.actions.iter().filter(|one| scope.contains(&one.id)).cloned().collect() };
@@ -175,7 +176,7 @@ fn part_of(deployment: &Deployment, scope: &Scope) -> Option<Arc<Deployment>> {
     deployment.actions().any(|action| scope.contains(&action.id)).then(|| Arc::new(part()))
 }
 
-/// An ended deployment whose outline has only the actions in a scope. Without any, it does not say who began it.
+/// An ended deployment whose outline has only the actions in a scope. If it has none there, its principal is hidden.
 fn part_of_ended(ended: &Arc<Ended>, scope: &Scope) -> Arc<Ended> {
     if scope.contains(&ended.group) {
         return Arc::clone(ended);
