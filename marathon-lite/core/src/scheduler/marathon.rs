@@ -53,7 +53,7 @@ pub struct Marathon {
     pub(super) demands: Demands,
     pub(super) run_once_dependencies: RunOnceDependencies,
     pub(super) scaling: super::scaling::Scaling,
-    pub(super) free_query: FreeResourcesQuery,
+    pub(super) free_resources_query: FreeResourcesQuery,
     pub(super) volume_agents: VolumeAgents,
     pub(super) restore_grace: Option<RestoreGrace>,
     pub(super) outbox: Outbox<Body>,
@@ -70,9 +70,9 @@ pub struct Marathon {
     /// Whether the framework is subscribed to the master.
     pub(super) subscribed: bool,
     /// When the deadlines of deployments were last checked.
-    pub(super) watched: Monotonic,
+    pub(super) deployments_checked_at: Monotonic,
     /// When the master was last asked for the states of all known instances.
-    pub(super) reconciled: Monotonic,
+    pub(super) reconciled_at: Monotonic,
 }
 
 impl Machine for Marathon {
@@ -112,7 +112,7 @@ impl Machine for Marathon {
             Input::Balancers(listed) => self.on_balancers(listed),
             Input::Tick => self.on_tick(),
         }
-        self.work(is_tick);
+        self.process_dirty(is_tick);
         self.send_interest();
         if is_tick {
             self.send_demands();
@@ -120,7 +120,7 @@ impl Machine for Marathon {
         self.ask_for_free_resources();
         self.ask_for_volumes();
         self.keep_delays();
-        self.publish_instances();
+        self.update_instances_in_view();
         self.view.queue = self.queue.items().clone();
         self.outbox.flush(effects);
     }
@@ -177,7 +177,7 @@ impl Marathon {
             demands: Demands::default(),
             run_once_dependencies: RunOnceDependencies::default(),
             scaling: super::scaling::Scaling::default(),
-            free_query: FreeResourcesQuery::default(),
+            free_resources_query: FreeResourcesQuery::default(),
             volume_agents: VolumeAgents::default(),
             restore_grace: None,
             outbox: Outbox::default(),
@@ -187,16 +187,16 @@ impl Marathon {
             dirty_deployments: BTreeSet::new(),
             unconfirmed: Unconfirmed::default(),
             subscribed: false,
-            watched: now.monotonic,
-            reconciled: now.monotonic,
+            deployments_checked_at: now.monotonic,
+            reconciled_at: now.monotonic,
         }
     }
 
     /// Converges the dirty apps and advances the dirty deployments, until none is left.
-    fn work(&mut self, all: bool) {
+    fn process_dirty(&mut self, is_tick: bool) {
         loop {
             while let Some(app) = self.dirty.pop_first() {
-                if !all && self.instances.counts(&app).total > LARGE_APP {
+                if !is_tick && self.instances.counts(&app).total > LARGE_APP {
                     self.dirty_large.insert(app);
                 } else {
                     self.converge(&app);
@@ -219,10 +219,10 @@ impl Marathon {
         self.watch_restore_grace();
         self.watch_releases();
         self.watch_deployments();
-        if self.subscribed && self.now.monotonic >= self.reconciled + CONFIRMATION_TIMEOUT {
+        if self.subscribed && self.now.monotonic >= self.reconciled_at + CONFIRMATION_TIMEOUT {
             self.dirty.extend(self.unconfirmed.give_up());
         }
-        if self.subscribed && self.now.monotonic >= self.reconciled + self.config.reconcile_every {
+        if self.subscribed && self.now.monotonic >= self.reconciled_at + self.config.reconcile_every {
             self.reconcile();
         }
         self.watch_volumes();
@@ -239,12 +239,12 @@ impl Marathon {
         // Instances and locks may belong to apps that no longer exist.
         self.dirty.extend(self.instances.by_app().keys().cloned());
         self.dirty.extend(self.view.locks.keys().cloned());
-        for instance in self.instances.by_app().clone().values().flat_map(|all| all.values()) {
+        for instance in self.instances.by_app().clone().values().flat_map(|of_app| of_app.values()) {
             self.note_ending(instance, false);
         }
-        let wanted = |one: &&Arc<Instance>| one.is_wanted();
+        let is_wanted = |instance: &&Arc<Instance>| instance.is_wanted();
         let wanted: Vec<Arc<Instance>> =
-            self.instances.by_app().values().flat_map(|all| all.values()).filter(wanted).cloned().collect();
+            self.instances.by_app().values().flat_map(|of_app| of_app.values()).filter(is_wanted).cloned().collect();
         for instance in wanted {
             self.queue.found(&instance);
             for task in instance.tasks() {
@@ -260,11 +260,11 @@ impl Marathon {
                 self.start_probes(&instance);
             }
         }
-        self.publish_instances();
+        self.update_instances_in_view();
     }
 
     /// Brings the instances and reservations of the view up to date.
-    pub(super) fn publish_instances(&mut self) {
+    pub(super) fn update_instances_in_view(&mut self) {
         self.view.instances = self.instances.by_app().clone();
         self.view.reservations = self.reservations.clone();
     }

@@ -84,7 +84,10 @@ impl View {
     /// read one. Those requests must call [`Root::within`].
     #[must_use]
     pub fn within(&self, scope: &Scope) -> Self {
-        let deployments = self.deployments.iter().filter_map(|(id, one)| Some((id.clone(), part_of(one, scope)?)));
+        let deployments = self
+            .deployments
+            .iter()
+            .filter_map(|(id, deployment)| Some((id.clone(), deployment_within(deployment, scope)?)));
         let ended = self.ended.iter().filter(|(_, ended)| scope.touches(&ended.group));
         Self {
             root: self.root.within(scope),
@@ -94,7 +97,7 @@ impl View {
             reservations: self.reservations.within(scope),
             deployments: deployments.collect(),
             locks: scope.select(&self.locks),
-            ended: ended.map(|(id, ended)| (id.clone(), part_of_ended(ended, scope))).collect(),
+            ended: ended.map(|(id, ended)| (id.clone(), ended_within(ended, scope))).collect(),
             queue: scope.select(&self.queue),
             failures: scope.select(&self.failures),
             restarts: scope.select(&self.restarts),
@@ -147,10 +150,10 @@ impl View {
     pub fn spec_of(&self, instance: &Instance) -> Option<RunSpec> {
         let id = &instance.app;
         let config = instance.config_version;
-        let now = RunSpec::find(&self.root, id).filter(|spec| spec.config_version() == config);
+        let current = RunSpec::find(&self.root, id).filter(|spec| spec.config_version() == config);
         // A removed app has no stored versions, so only its deployment still has the definition.
-        let before = || RunSpec::find(&self.deployment_of(id)?.original, id);
-        now.or_else(|| self.kept_spec(instance)).or_else(|| self.release(id, config)).or_else(before)
+        let before_deployment = || RunSpec::find(&self.deployment_of(id)?.original, id);
+        current.or_else(|| self.kept_spec(instance)).or_else(|| self.release(id, config)).or_else(before_deployment)
     }
 
     /// The stored version from which an instance was launched. If that is gone, this returns the version that
@@ -165,11 +168,12 @@ impl View {
 }
 
 /// A deployment with only its actions in a scope, if it has any there. Its steps keep their numbers.
-fn part_of(deployment: &Deployment, scope: &Scope) -> Option<Arc<Deployment>> {
-    let own =
-        |step: &Step| Step { actions: step.actions.iter().filter(|one| scope.contains(&one.id)).cloned().collect() };
+fn deployment_within(deployment: &Deployment, scope: &Scope) -> Option<Arc<Deployment>> {
+    let step_within = |step: &Step| Step {
+        actions: step.actions.iter().filter(|action| scope.contains(&action.id)).cloned().collect(),
+    };
     let part = || Deployment {
-        steps: deployment.steps.iter().map(own).collect(),
+        steps: deployment.steps.iter().map(step_within).collect(),
         notes: deployment.notes.iter().filter(|note| scope.contains(&note.id)).cloned().collect(),
         ..deployment.clone()
     };
@@ -177,7 +181,7 @@ fn part_of(deployment: &Deployment, scope: &Scope) -> Option<Arc<Deployment>> {
 }
 
 /// An ended deployment whose outline has only the actions in a scope. If it has none there, its principal is hidden.
-fn part_of_ended(ended: &Arc<Ended>, scope: &Scope) -> Arc<Ended> {
+fn ended_within(ended: &Arc<Ended>, scope: &Scope) -> Arc<Ended> {
     if scope.contains(&ended.group) {
         return Arc::clone(ended);
     }

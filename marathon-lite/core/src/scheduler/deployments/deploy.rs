@@ -107,10 +107,10 @@ impl Marathon {
 
     /// Looks after deployments that wait for time to pass, or have waited for too long.
     pub(crate) fn watch_deployments(&mut self) {
-        if self.now.monotonic < self.watched + CHECK_INTERVAL {
+        if self.now.monotonic < self.deployments_checked_at + CHECK_INTERVAL {
             return;
         }
-        self.watched = self.now.monotonic;
+        self.deployments_checked_at = self.now.monotonic;
         let all: Vec<Arc<Deployment>> = self.view.deployments.values().cloned().collect();
         for deployment in all {
             let careful = |id: &PathId| {

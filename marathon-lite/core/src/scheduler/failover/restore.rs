@@ -108,7 +108,7 @@ impl Marathon {
             return false;
         }
         if spared.is_empty() {
-            return !self.subscribed || self.now.monotonic < self.reconciled + TASKS_KNOWN_WITHIN;
+            return !self.subscribed || self.now.monotonic < self.reconciled_at + TASKS_KNOWN_WITHIN;
         }
         if !is_informed || counts.serving < counts.wanted() || !self.has_no_room(id) {
             return true;

@@ -33,7 +33,7 @@ impl Marathon {
     pub(crate) fn is_cluster_full(&mut self, id: &PathId) -> bool {
         let is_full = self.queue.is_full(id, self.wall());
         if is_full.is_none() {
-            self.free_query.waiting.insert(id.clone());
+            self.free_resources_query.waiting.insert(id.clone());
         }
         is_full == Some(true)
     }
@@ -44,17 +44,17 @@ impl Marathon {
     }
 
     pub(crate) fn ask_for_free_resources(&mut self) {
-        if self.now.monotonic < self.free_query.next_at {
+        if self.now.monotonic < self.free_resources_query.next_at {
             return;
         }
         let wants_agents = self.subscribed && self.queue.take_agent_list_request();
-        if self.free_query.waiting.is_empty() && !wants_agents {
+        if self.free_resources_query.waiting.is_empty() && !wants_agents {
             return;
         }
-        self.free_query.next_at = self.now.monotonic + ASK_EVERY;
+        self.free_resources_query.next_at = self.now.monotonic + ASK_EVERY;
         let asked = self.wall();
-        self.free_query.waiting.retain(|id| self.queue.awaits_answer(id, asked));
-        let items = self.free_query.waiting.iter().filter_map(|id| self.queue.items().get(id));
+        self.free_resources_query.waiting.retain(|id| self.queue.awaits_answer(id, asked));
+        let items = self.free_resources_query.waiting.iter().filter_map(|id| self.queue.items().get(id));
         let mut roles: BTreeSet<_> = items.map(|item| self.config.launch.role_of(&item.spec)).collect();
         if wants_agents {
             roles.extend(self.roles());
@@ -72,7 +72,7 @@ impl Marathon {
         if self.subscribed && self.queue.awaits_offer(now) {
             self.outbox.push(Body::Revive);
         }
-        let answered = self.free_query.waiting.iter().filter(|id| self.queue.awaits_answer(id, asked));
+        let answered = self.free_resources_query.waiting.iter().filter(|id| self.queue.awaits_answer(id, asked));
         let specs: Vec<RunSpec> = answered.filter_map(|id| Some(self.queue.items().get(id)?.spec.clone())).collect();
         let misses_agent = self.queue.misses_agent(|agent| scenario.agents.contains_key(agent));
         let demands = std::mem::take(&mut scenario.demands);
@@ -81,7 +81,7 @@ impl Marathon {
             let progress = self.view.framework.as_ref().and_then(|own| demands.get(&(own.clone(), id.to_string())));
             let gets_room = progress.is_some_and(|progress| self.is_worth_waiting(id, *progress));
             self.queue.note_room(id, with_room.contains(id) || gets_room, misses_agent, now);
-            self.free_query.waiting.remove(id);
+            self.free_resources_query.waiting.remove(id);
             self.dirty.insert(id.clone());
         }
     }

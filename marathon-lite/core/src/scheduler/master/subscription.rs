@@ -39,7 +39,7 @@ impl Marathon {
 
     /// Asks about all known instances.
     pub(crate) fn reconcile(&mut self) {
-        self.reconciled = self.now.monotonic;
+        self.reconciled_at = self.now.monotonic;
         let queries: Vec<_> = self.instances.queries().collect();
         if !queries.is_empty() {
             self.outbox.push(Body::Reconcile(queries));

@@ -33,7 +33,7 @@ impl Marathon {
 
     fn observe_release(&mut self, spec: &RunSpec) {
         let id = spec.id();
-        self.publish_instances();
+        self.update_instances_in_view();
         let seen = self.observation_of(spec);
         let before = self.view.releases.get(id).map(Releases::state_name);
         let Some(actions) = self.change_releases(id, |releases| releases.observe(&seen)) else { return };

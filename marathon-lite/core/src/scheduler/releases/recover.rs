@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 impl Marathon {
     pub(crate) fn recover_releases(&mut self, mut records: BTreeMap<PathId, Record>) {
-        self.publish_instances();
+        self.update_instances_in_view();
         for spec in self.view.specs().collect::<Vec<_>>() {
             let record = records.remove(spec.id()).unwrap_or_else(|| self.view.derive_record(&spec, self.wall()));
             match record.releases_of(spec.config_version()) {

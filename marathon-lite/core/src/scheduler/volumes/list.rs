@@ -84,7 +84,7 @@ impl Marathon {
     /// Lets instances start. Once a restore is released, a dead agent no longer holds up those that have their data.
     fn end_first_check(&mut self, list: Option<&VolumeList>) {
         let is_released =
-            self.view.restore.restored.is_none() && self.now.monotonic >= self.reconciled + AGENTS_KNOWN_WITHIN;
+            self.view.restore.restored.is_none() && self.now.monotonic >= self.reconciled_at + AGENTS_KNOWN_WITHIN;
         let all = &mut self.reservations;
         let before = (all.are_unchecked, all.awaits_agents);
         all.awaits_agents &= list.is_none_or(|list| list.awaits_agents);
