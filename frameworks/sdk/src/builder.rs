@@ -32,7 +32,7 @@ pub struct Framework {
     pub(crate) id_store: Option<IdStore>,
     pub(crate) credential: Option<Credential>,
     /// The incarnation was chosen, and not by the clock.
-    pub(crate) chosen: bool,
+    pub(crate) has_explicit_incarnation: bool,
     pub(crate) handle: Handle,
     pub(crate) commands: mpsc::Receiver<Command>,
 }
@@ -109,7 +109,7 @@ impl Framework {
         {
             self.config.framework.id = Some(framework);
             self.config.cluster = Some(cluster);
-            if !self.chosen {
+            if !self.has_explicit_incarnation {
                 self.config.incarnation = self.config.incarnation.max(incarnation + 1);
             }
         }
@@ -301,23 +301,23 @@ impl Builder {
             roles.push(Role::any());
         }
         let suppressed = self.suppressed.iter().map(role).collect::<Result<_, _>>()?;
-        let constraints = self.constraints.iter().map(|(name, wanted)| Ok((role(name)?, wanted.clone())));
+        let constraints = self.constraints.iter().map(|(name, constraints)| Ok((role(name)?, constraints.clone())));
         let constraints = constraints.collect::<Result<_, Error>>()?;
         let id_store = self.id_store()?;
         let identity = match &id_store {
             Some(IdStore::File(file)) => file.read()?,
             _ => None,
         };
-        let chosen = self.incarnation.is_some();
-        let last = identity.as_ref().map_or(0, |identity| identity.incarnation);
+        let has_explicit_incarnation = self.incarnation.is_some();
+        let stored_incarnation = identity.as_ref().map_or(0, |identity| identity.incarnation);
         let (id, cluster) = identity.map(|identity| (identity.framework, identity.cluster)).unzip();
-        let usual_timeout = if self.is_named { NAMED_FAILOVER_TIMEOUT_DEFAULT } else { FAILOVER_TIMEOUT_DEFAULT };
+        let default_timeout = if self.is_named { NAMED_FAILOVER_TIMEOUT_DEFAULT } else { FAILOVER_TIMEOUT_DEFAULT };
         let framework = FrameworkInfo {
             id,
             name: self.name,
             user: self.user,
             roles,
-            failover_timeout: self.failover_timeout.unwrap_or(usual_timeout),
+            failover_timeout: self.failover_timeout.unwrap_or(default_timeout),
             webui_url: self.webui_url,
             hostname: hostname(),
             labels: self.labels,
@@ -328,7 +328,7 @@ impl Builder {
             framework,
             cluster,
             // A wall clock that was set back must not make the next scheduler the older one.
-            incarnation: self.incarnation.unwrap_or(now.max(last + 1)),
+            incarnation: self.incarnation.unwrap_or(now.max(stored_incarnation + 1)),
             wants: Wants { suppressed, constraints, credit: self.credit },
             small_offers: self.small_offers,
             skips_reservations: self.skips_reservations,
@@ -343,7 +343,15 @@ impl Builder {
             connect_timeout: self.connect_timeout,
         };
         let (handle, commands) = Handle::new();
-        Ok(Framework { config, masters, id_store, credential: self.credential, chosen, handle, commands })
+        Ok(Framework {
+            config,
+            masters,
+            id_store,
+            credential: self.credential,
+            has_explicit_incarnation,
+            handle,
+            commands,
+        })
     }
 
     /// Builds the framework and runs the scheduler.

@@ -10,7 +10,7 @@ use tonic::transport::Channel;
 const STREAM_WINDOW: u32 = 4 << 20;
 
 /// How the address of an election begins.
-const ELECTED: &str = "zk://";
+const ZOOKEEPER_SCHEME: &str = "zk://";
 
 /// The address of a master, `host:port`. With the feature `zookeeper`, it can also be the masters' ZooKeeper address,
 /// `zk://[user:password@]host:port[,host:port ...]/path`.
@@ -38,24 +38,24 @@ impl FromStr for MasterAddress {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self, Error> {
-        let wrong = |message: &str| Error::Address { address: text.to_owned(), message: message.to_owned() };
-        if text.starts_with(ELECTED) {
-            return elected(text).map(Self::given).map_err(|message| Error::Election { message });
+        let invalid = |message: &str| Error::Address { address: text.to_owned(), message: message.to_owned() };
+        if text.starts_with(ZOOKEEPER_SCHEME) {
+            return parse_election(text).map(Self::given).map_err(|message| Error::Election { message });
         }
         // As browsers and Marathon's clients write it.
         let text = text
             .strip_prefix("http://")
             .or_else(|| text.strip_prefix("https://"))
             .map_or(text, |rest| rest.trim_end_matches('/'));
-        let (host, port) = text.rsplit_once(':').ok_or_else(|| wrong("it has no port"))?;
+        let (host, port) = text.rsplit_once(':').ok_or_else(|| invalid("it has no port"))?;
         if host.is_empty() {
-            return Err(wrong("it has no host"));
+            return Err(invalid("it has no host"));
         }
         match port.parse::<u16>() {
-            Ok(0) | Err(_) => return Err(wrong("the port must be a number from 1 to 65535")),
+            Ok(0) | Err(_) => return Err(invalid("the port must be a number from 1 to 65535")),
             Ok(_) => {}
         }
-        proffer_client::channel::endpoint(text).map_err(|error| wrong(&proffer_client::exit::chain(&error)))?;
+        proffer_client::channel::endpoint(text).map_err(|error| invalid(&proffer_client::exit::chain(&error)))?;
         Ok(Self::given(text.to_owned()))
     }
 }
@@ -77,7 +77,7 @@ impl MasterAddress {
     /// # Errors
     /// An address is invalid.
     pub fn list(text: &str) -> Result<Vec<Self>, Error> {
-        if text.starts_with(ELECTED) {
+        if text.starts_with(ZOOKEEPER_SCHEME) {
             return Ok(vec![text.parse()?]);
         }
         text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(Self::from_str).collect()
@@ -86,7 +86,7 @@ impl MasterAddress {
     /// Whether this is a ZooKeeper address.
     #[must_use]
     pub fn is_elected(&self) -> bool {
-        self.text.starts_with(ELECTED)
+        self.text.starts_with(ZOOKEEPER_SCHEME)
     }
 
     /// The full address as text. A ZooKeeper address may contain a password.
@@ -100,7 +100,7 @@ impl fmt::Display for MasterAddress {
     /// For people: without a password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.is_elected(), self.text.rsplit_once('@')) {
-            (true, Some((_, servers))) => f.pad(&format!("{ELECTED}***@{servers}")),
+            (true, Some((_, servers))) => f.pad(&format!("{ZOOKEEPER_SCHEME}***@{servers}")),
             _ => f.pad(&self.text),
         }
     }
@@ -113,14 +113,14 @@ impl fmt::Debug for MasterAddress {
 }
 
 #[cfg(feature = "zookeeper")]
-fn elected(text: &str) -> Result<String, String> {
+fn parse_election(text: &str) -> Result<String, String> {
     let address: coordination::Address =
         text.parse().map_err(|error: coordination::InvalidAddress| error.to_string())?;
     Ok(address.reveal())
 }
 
 #[cfg(not(feature = "zookeeper"))]
-fn elected(_: &str) -> Result<String, String> {
+fn parse_election(_: &str) -> Result<String, String> {
     Err("this program was built without the feature zookeeper; name masters as host:port".to_owned())
 }
 
@@ -139,7 +139,7 @@ pub fn channel(master: &MasterAddress) -> Channel {
 /// Finds the leader through these masters, or through their election. An empty list means the default address.
 pub(crate) fn discovery(masters: &[MasterAddress]) -> Discovery {
     let Some(first) = masters.first() else { return Discovery::by_default(Store::of_process()) };
-    let discovery = match masters.iter().find_map(|address| Some((address, crate::election::of(address)?))) {
+    let discovery = match masters.iter().find_map(|address| Some((address, crate::election::named_by(address)?))) {
         Some((address, election)) => Discovery::elected(address.to_string(), election, Store::of_process()),
         None => Discovery::new(masters.iter().map(ToString::to_string).collect(), Store::of_process()),
     };
@@ -154,8 +154,8 @@ mod tests {
     fn addresses_are_checked() {
         assert_eq!(MasterAddress::from_str("http://a:1/").unwrap().as_str(), "a:1");
         assert_eq!(MasterAddress::list("a:1, b:2,").unwrap().len(), 2);
-        for wrong in ["localhost", ":5050", "a:0", "a:65536", "a:x", "a b:1"] {
-            assert!(MasterAddress::from_str(wrong).is_err(), "{wrong}");
+        for invalid in ["localhost", ":5050", "a:0", "a:65536", "a:x", "a b:1"] {
+            assert!(MasterAddress::from_str(invalid).is_err(), "{invalid}");
         }
     }
 }

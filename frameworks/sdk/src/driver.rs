@@ -38,7 +38,7 @@ const INPUTS_MAX: usize = 1024;
 const KEEP_ALIVE_PAUSE: Duration = Duration::from_millis(10);
 
 /// Who leads, for a stream that waits for it.
-struct Found {
+struct LeaderLookup {
     stream: StreamId,
     subscribe: Box<Subscribe>,
     leader: Result<Leader, String>,
@@ -59,11 +59,11 @@ pub(crate) struct Driver<'a, S> {
     streams: HashMap<StreamId, AbortHandle>,
     discovery: Discovery,
     /// The addresses that the user gave.
-    given: Vec<String>,
+    configured_masters: Vec<String>,
     /// A stream that waits until somebody leads.
-    waiting: Option<StreamId>,
-    found: mpsc::Sender<Found>,
-    work: JoinSet<()>,
+    awaiting_leader: Option<StreamId>,
+    lookup_sender: mpsc::Sender<LeaderLookup>,
+    background: JoinSet<()>,
 }
 
 impl<'a, S: Scheduler> Driver<'a, S> {
@@ -76,7 +76,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         scheduler: &'a mut S,
     ) -> Result<(), Error> {
         let (sender, mut inputs) = mpsc::channel(INPUTS_MAX);
-        let (found, mut findings) = mpsc::channel(1);
+        let (lookup_sender, mut lookups) = mpsc::channel(1);
         let incarnation = config.incarnation;
         let is_named = config.by_name;
         let stored_id = config.framework.id.clone();
@@ -84,12 +84,13 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             // Before anybody hears of this scheduler: the next one has to be of a higher incarnation.
             id_store.write(&Identity { framework: framework.clone(), cluster: cluster.clone(), incarnation }).await?;
         }
-        let given: Vec<MasterAddress> = config.masters.iter().map(|master| master.parse()).collect::<Result<_, _>>()?;
-        let masters = given.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        let configured_masters: Vec<MasterAddress> =
+            config.masters.iter().map(|master| master.parse()).collect::<Result<_, _>>()?;
+        let masters = configured_masters.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         let started = Instant::now();
         let mut driver = Self {
             discovery,
-            given: config.masters.clone(),
+            configured_masters: config.masters.clone(),
             handlers: Handlers::new(handle, masters, Clock::Since(started)),
             session: Session::new(config),
             scheduler,
@@ -101,31 +102,31 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             inputs: sender,
             client: None,
             streams: HashMap::new(),
-            waiting: None,
-            found,
-            work: JoinSet::new(),
+            awaiting_leader: None,
+            lookup_sender,
+            background: JoinSet::new(),
         };
         driver.handlers.stores_id = is_named || driver.id_store.is_some();
         let mut batch = vec![Input::Start];
-        let mut asked = Vec::new();
+        let mut command_batch = Vec::new();
         // One timer for all turns: moving it to a later time takes no lock and wakes no thread, unlike a new one.
         let mut timer = pin!(tokio::time::sleep_until(driver.started));
         loop {
-            for command in asked.drain(..) {
+            for command in command_batch.drain(..) {
                 driver.handlers.on_command(driver.scheduler, command);
             }
-            if let Some(end) = driver.settle(batch.drain(..)).await? {
+            if let Some(end) = driver.handle_batch(batch.drain(..)).await? {
                 return end;
             }
-            while driver.work.try_join_next().is_some() {}
+            while driver.background.try_join_next().is_some() {}
             let due = driver.next_due();
             if let Some(due) = due.filter(|due| *due != timer.deadline()) {
                 timer.as_mut().reset(due);
             }
             tokio::select! {
-                Some(found) = findings.recv() => driver.on_found(found),
+                Some(lookup) = lookups.recv() => driver.on_leader_lookup(lookup),
                 _ = inputs.recv_many(&mut batch, BATCH_MAX) => {}
-                _ = commands.recv_many(&mut asked, BATCH_MAX) => {}
+                _ = commands.recv_many(&mut command_batch, BATCH_MAX) => {}
                 () = &mut timer, if due.is_some() => {}
             }
             driver.handlers.on_timers(driver.scheduler);
@@ -140,12 +141,12 @@ impl<'a, S: Scheduler> Driver<'a, S> {
     fn moment(&self) -> Moment {
         let now = self.handlers.timers.now();
         // Random enough for pauses, and needs no library and no system call.
-        let chance = RandomState::new().hash_one(now);
-        Moment { now, jitter_permille: (chance % 1001) as u16 }
+        let random = RandomState::new().hash_one(now);
+        Moment { now, jitter_permille: (random % 1001) as u16 }
     }
 
     /// Handles inputs and all that follows at once; the end if there is one.
-    async fn settle(&mut self, batch: impl Iterator<Item = Input>) -> Result<Option<Result<(), Error>>, Error> {
+    async fn handle_batch(&mut self, batch: impl Iterator<Item = Input>) -> Result<Option<Result<(), Error>>, Error> {
         let moment = self.moment();
         for input in batch {
             let effects = self.session.handle(moment, input);
@@ -170,14 +171,14 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             match effect {
                 Effect::OpenStream { stream, master, subscribe } => self.open(stream, &master, *subscribe),
                 Effect::CloseStream(stream) => {
-                    self.waiting = self.waiting.filter(|waiting| *waiting != stream);
+                    self.awaiting_leader = self.awaiting_leader.filter(|waiting| *waiting != stream);
                     if let Some(task) = self.streams.remove(&stream) {
                         task.abort();
                     }
                 }
                 Effect::Call { call, session, body } => self.call(call, session, body),
-                Effect::Deliver(notice) => {
-                    self.handlers.deliver(self.scheduler, notice);
+                Effect::Deliver(event) => {
+                    self.handlers.deliver(self.scheduler, event);
                     self.keep_alive().await;
                 }
                 Effect::Answer { ticket, result } => self.handlers.answer(self.scheduler, ticket, result),
@@ -201,7 +202,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
 
     fn call(&mut self, call: CallId, session: SessionId, body: Call) {
         if let Some(client) = self.client.clone() {
-            self.work.spawn(transport::call(client, call, (session, body), self.inputs.clone()));
+            self.background.spawn(transport::call(client, call, (session, body), self.inputs.clone()));
         }
     }
 
@@ -222,21 +223,21 @@ impl<'a, S: Scheduler> Driver<'a, S> {
     /// Looks for the leader, where the stream is then opened. `master` is a given address or a known leader.
     fn open(&mut self, stream: StreamId, master: &str, subscribe: Subscribe) {
         self.streams.clear();
-        self.waiting = Some(stream);
-        self.discovery.forget(Some(master.to_owned()).filter(|master| !self.given.contains(master)));
+        self.awaiting_leader = Some(stream);
+        self.discovery.forget(Some(master.to_owned()).filter(|master| !self.configured_masters.contains(master)));
         let discovery = self.discovery.clone();
-        let found = self.found.clone();
+        let lookup_sender = self.lookup_sender.clone();
         let inputs = self.inputs.clone();
-        let task = self.work.spawn(async move {
-            let leader = find(&discovery, stream, &inputs).await;
+        let task = self.background.spawn(async move {
+            let leader = find_leader(&discovery, stream, &inputs).await;
             // Without a driver nobody is interested.
-            let _ = found.send(Found { stream, subscribe: Box::new(subscribe), leader }).await;
+            let _ = lookup_sender.send(LeaderLookup { stream, subscribe: Box::new(subscribe), leader }).await;
         });
         self.streams.insert(stream, task);
     }
 
-    fn on_found(&mut self, Found { stream, subscribe, leader }: Found) {
-        if self.waiting.take_if(|waiting| *waiting == stream).is_none() {
+    fn on_leader_lookup(&mut self, LeaderLookup { stream, subscribe, leader }: LeaderLookup) {
+        if self.awaiting_leader.take_if(|waiting| *waiting == stream).is_none() {
             return;
         }
         let discovery = self.discovery.clone();
@@ -244,13 +245,13 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         if let Ok(leader) = &leader {
             self.client = Some(transport::client(leader.channel.clone()));
         }
-        let task = self.work.spawn(async move {
+        let task = self.background.spawn(async move {
             let end = match leader {
                 Err(why) => StreamEnd::Broken(why),
                 Ok(leader) => {
                     let client = transport::client(leader.channel.clone());
                     tokio::select! {
-                        () = Box::pin(transport::follow(client, stream, *subscribe, inputs.clone())) => return,
+                        () = Box::pin(transport::forward_events(client, stream, *subscribe, inputs.clone())) => return,
                         // A leader that froze or is cut off does not end its streams.
                         next = discovery.replaced(&leader) => StreamEnd::NotLeader(Some(next.address)),
                     }
@@ -263,7 +264,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
 }
 
 /// Looks for the leader until the masters have elected one. The scheduler is notified of the first failure.
-async fn find(discovery: &Discovery, stream: StreamId, inputs: &mpsc::Sender<Input>) -> Result<Leader, String> {
+async fn find_leader(discovery: &Discovery, stream: StreamId, inputs: &mpsc::Sender<Input>) -> Result<Leader, String> {
     let mut retry = Retry::new(None);
     let mut is_notified = false;
     loop {

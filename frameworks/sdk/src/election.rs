@@ -5,7 +5,7 @@ use proffer_client::discovery::Election;
 
 /// The election that an address names. None: it names a master.
 #[cfg(feature = "zookeeper")]
-pub(crate) fn of(address: &MasterAddress) -> Option<Election> {
+pub(crate) fn named_by(address: &MasterAddress) -> Option<Election> {
     use std::{
         sync::{Arc, OnceLock},
         time::Duration,
@@ -23,6 +23,6 @@ pub(crate) fn of(address: &MasterAddress) -> Option<Election> {
 
 /// No address can name an election.
 #[cfg(not(feature = "zookeeper"))]
-pub(crate) const fn of(_: &MasterAddress) -> Option<Election> {
+pub(crate) const fn named_by(_: &MasterAddress) -> Option<Election> {
     None
 }

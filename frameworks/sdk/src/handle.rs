@@ -40,7 +40,7 @@ impl Handle {
     }
 
     /// The master refused this scheduler in favour of one of this incarnation.
-    pub(crate) fn superseded(&self, by: Option<u64>) {
+    pub(crate) fn set_superseded_by(&self, by: Option<u64>) {
         if let Some(by) = by {
             // The first refusal ended the session, so there is no other.
             let _ = self.superseded_by.set(by);

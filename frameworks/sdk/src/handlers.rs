@@ -178,7 +178,7 @@ impl Handlers {
             Outcome::StateUnconfirmed => Err(Error::StateUnconfirmed),
             Outcome::NeverConnected { message } => Err(Error::Unreachable { masters: self.masters.clone(), message }),
             Outcome::Superseded { message, by } => {
-                self.handle.superseded(by);
+                self.handle.set_superseded_by(by);
                 Err(Error::Superseded(message))
             }
             Outcome::Removed { message } => Err(Error::Removed(message)),

@@ -68,14 +68,14 @@ pub(crate) struct IdNode(coordination::Node);
 #[cfg(feature = "zookeeper")]
 impl IdNode {
     pub(crate) fn new(address: &str) -> Result<Self, Error> {
-        let wrong = |error: coordination::InvalidAddress| Error::IdAddress { message: error.to_string() };
-        Ok(Self(coordination::Node::new(address.parse().map_err(wrong)?)))
+        let invalid = |error: coordination::InvalidAddress| Error::IdAddress { message: error.to_string() };
+        Ok(Self(coordination::Node::new(address.parse().map_err(invalid)?)))
     }
 
     async fn read(&self) -> Result<Option<Identity>, Error> {
         let Some(bytes) = self.0.read().await.map_err(Error::IdNode)? else { return Ok(None) };
-        let foreign = |message| Error::IdFileContent { path: PathBuf::from(self.0.address()), message };
-        decode(&bytes).map(Some).map_err(foreign)
+        let invalid = |message| Error::IdFileContent { path: PathBuf::from(self.0.address()), message };
+        decode(&bytes).map(Some).map_err(invalid)
     }
 }
 

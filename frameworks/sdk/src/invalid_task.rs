@@ -16,7 +16,7 @@ pub enum InvalidTask {
     },
     /// An amount is negative, not a number, too large or implausibly small. If `value` is empty, the task has no
     /// command.
-    #[error("{}", unusable(.name, .value))]
+    #[error("{}", amount_message(.name, .value))]
     Amount {
         /// The name of the resource or field.
         name: &'static str,
@@ -28,7 +28,7 @@ pub enum InvalidTask {
     Ports(#[from] proto_types::resources::InvalidRange),
 }
 
-fn unusable(name: &str, value: &str) -> String {
+fn amount_message(name: &str, value: &str) -> String {
     if value.is_empty() {
         return format!(
             "{name}: missing; a task needs a command, a container, or data or labels for your own executor"

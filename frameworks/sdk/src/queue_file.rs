@@ -84,8 +84,8 @@ impl Stored {
             return Some(());
         }
         let task = TaskId::new(*fields.get(1)?).ok()?;
-        let place = &mut self.tasks[*self.positions.get(&task)?];
-        match (&fields[..], place.as_mut()?) {
+        let slot = &mut self.tasks[*self.positions.get(&task)?];
+        match (&fields[..], slot.as_mut()?) {
             (["launch", _, number, agent, follows], stored) => {
                 stored.launches = number.parse().ok()?;
                 let id = launch_id(&task, stored.launches)?;
@@ -94,7 +94,7 @@ impl Stored {
                 stored.follows = TaskId::new(*follows).ok();
             }
             (["wait", _], stored) => stored.launch = None,
-            (["end", _], _) => *place = None,
+            (["end", _], _) => *slot = None,
             _ => return None,
         }
         Some(())

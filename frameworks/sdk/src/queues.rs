@@ -9,7 +9,7 @@ type Waiting = (Resources, usize);
 #[derive(Debug, Default)]
 pub(crate) struct Queues {
     /// Each queue owns the other end of its pointer, so a dropped one leaves the list.
-    all: Vec<(Weak<()>, Option<Waiting>)>,
+    members: Vec<(Weak<()>, Option<Waiting>)>,
     is_suppressed: bool,
     /// Whether the scheduler has tasks outside its queues. It needs offers to replace them.
     pub(crate) has_other_tasks: bool,
@@ -17,13 +17,13 @@ pub(crate) struct Queues {
 
 impl Context<'_> {
     /// Tells the master what all queues wait for, after one has changed.
-    pub(crate) fn state_waiting(&mut self, queue: &Arc<()>, waiting: Option<Waiting>) {
-        let all = &mut self.queues.all;
+    pub(crate) fn update_demands(&mut self, queue: &Arc<()>, waiting: Option<Waiting>) {
+        let members = &mut self.queues.members;
         let own = Arc::downgrade(queue);
-        all.retain(|(queue, _)| queue.strong_count() > 0);
-        match all.iter_mut().find(|(queue, _)| queue.ptr_eq(&own)) {
+        members.retain(|(queue, _)| queue.strong_count() > 0);
+        match members.iter_mut().find(|(queue, _)| queue.ptr_eq(&own)) {
             Some((_, known)) => *known = waiting,
-            None => all.push((own, waiting)),
+            None => members.push((own, waiting)),
         }
         let demand = |(position, (_, waiting)): (usize, &(_, Option<Waiting>))| {
             let (size, count) = waiting.as_ref()?;
@@ -33,7 +33,7 @@ impl Context<'_> {
                 *count,
             ))
         };
-        let demands: Vec<Demand> = all.iter().enumerate().filter_map(demand).collect();
+        let demands: Vec<Demand> = members.iter().enumerate().filter_map(demand).collect();
         let is_idle = demands.is_empty() && !self.queues.has_other_tasks;
         self.set_demands(demands);
         match (std::mem::replace(&mut self.queues.is_suppressed, is_idle), is_idle) {

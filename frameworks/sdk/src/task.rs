@@ -42,7 +42,7 @@ pub struct TaskBuilder {
     demand_id: Option<String>,
     login: Option<Login>,
     limits: ResourceLimits,
-    trouble: Option<InvalidTask>,
+    first_error: Option<InvalidTask>,
 }
 
 /// Starts to build a task. The framework must never have used this id before.
@@ -68,7 +68,7 @@ pub fn task(id: impl Into<String>) -> TaskBuilder {
         demand_id: None,
         login: None,
         limits: ResourceLimits::default(),
-        trouble: None,
+        first_error: None,
     }
 }
 
@@ -173,7 +173,7 @@ impl TaskBuilder {
                 let kind = Kind::plain(ResourceName::Ports);
                 self.resources.add_resource(Resource { kind, value: Value::Ranges(ranges) });
             }
-            Err(wrong) => self.trouble = self.trouble.or(Some(wrong.into())),
+            Err(invalid) => self.first_error = self.first_error.or(Some(invalid.into())),
         }
         self
     }
@@ -316,7 +316,7 @@ impl TaskBuilder {
     pub fn keep_place(mut self, time: Duration) -> Self {
         if time > TaskOptions::KEEP_PLACE_MAX {
             let value = format!("{time:?} (more than 10 minutes)");
-            self.trouble.get_or_insert(InvalidTask::Amount { name: "keep_place", value });
+            self.first_error.get_or_insert(InvalidTask::Amount { name: "keep_place", value });
         }
         self.keep_place = Some(time);
         self
@@ -382,8 +382,8 @@ impl TaskBuilder {
     /// # Errors
     /// The description is invalid. The error names the first problem.
     pub fn build(self) -> Result<TaskInfo, InvalidTask> {
-        if let Some(trouble) = self.trouble {
-            return Err(trouble);
+        if let Some(first_error) = self.first_error {
+            return Err(first_error);
         }
         let id = TaskId::new(&self.id).map_err(|source| InvalidTask::Id { id: self.id.clone(), source })?;
         if let Some(mistake) = implausible_amount(&self.resources) {
@@ -485,7 +485,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named() {
+    fn invalid_settings_are_errors() {
         assert_eq!(task("a").cpus(-1.0).build().unwrap_err().to_string(), "cpus: -1 is not an amount");
         assert!(task("a").mem(f64::NAN).build().is_err());
         assert!(task("a/b").build().is_err());

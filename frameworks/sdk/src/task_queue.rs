@@ -47,7 +47,7 @@ pub struct TaskQueue {
     explained: Option<(Resources, Duration)>,
     file: Option<QueueFile>,
     has_warned_of_id: bool,
-    is_quiet: bool,
+    skips_size_warning: bool,
     /// The launches of earlier schedulers that are over for the queue.
     given_up: HashSet<TaskId>,
     /// Their other launches, until the master is asked about them.
@@ -118,9 +118,9 @@ impl Entry {
 /// An offer without the reservations whose volume is free. Their room must stay free for the task that has its data there.
 /// None: it has no volume.
 fn without_volume_reservations(offer: &Offer) -> Option<Offer> {
-    let volumes = offer.resources.iter().filter(|one| one.kind.volume.is_some());
-    let kept: Vec<_> = volumes.map(|one| &one.kind.reservation).collect();
-    let others = offer.resources.iter().filter(|one| !kept.contains(&&one.kind.reservation));
+    let volumes = offer.resources.iter().filter(|resource| resource.kind.volume.is_some());
+    let kept: Vec<_> = volumes.map(|resource| &resource.kind.reservation).collect();
+    let others = offer.resources.iter().filter(|resource| !kept.contains(&&resource.kind.reservation));
     (!kept.is_empty()).then(|| Offer { resources: others.cloned().collect(), ..offer.clone() })
 }
 
@@ -158,7 +158,7 @@ impl TaskQueue {
     /// Turns off the warning about a task that fits no agent. Use this if you call [`crate::Handle::explain`] yourself.
     #[must_use]
     pub fn without_size_warning(self) -> Self {
-        Self { is_quiet: true, ..self }
+        Self { skips_size_warning: true, ..self }
     }
 
     /// Adds a task at the end.
@@ -217,7 +217,7 @@ impl TaskQueue {
         self.apply_corrections();
         // Free resources come first. Only tasks that find no room become successors.
         let launches: Vec<Launch> = offers.iter().map(|offer| self.fill(context, offer)).collect();
-        if !self.is_quiet && launches.iter().all(|launch| launch.tasks.is_empty()) {
+        if !self.skips_size_warning && launches.iter().all(|launch| launch.tasks.is_empty()) {
             self.warn_if_too_large(context, offers);
         }
         // A successor may run twice, which a queue with a file must avoid.
@@ -263,14 +263,14 @@ impl TaskQueue {
             return None;
         }
         let Some(entry) = self.launched.get_mut(&task) else { return Some(task) };
-        let is_wrong = entry.reject(rejection.kind);
+        let is_invalid = entry.reject(rejection.kind);
         let pushed = entry.task.id.clone();
         let is_successor = entry.follows.is_some();
         // Old masters and agents refuse successors. If the task itself is wrong, its next launch shows that.
         if is_successor && matches!(rejection.kind, RejectionKind::Invalid | RejectionKind::Conflict) {
             self.chains.refuse();
         }
-        let is_final = !is_successor && is_wrong;
+        let is_final = !is_successor && is_invalid;
         (!self.end(context, &task, !is_final)).then_some(pushed)
     }
 
@@ -294,7 +294,7 @@ impl TaskQueue {
         }
         self.apply_corrections();
         let size = self.waiting.front().map(|next| &next.task.resources);
-        context.state_waiting(&self.identity, size.map(|size| (size.clone(), self.sizes[size])));
+        context.update_demands(&self.identity, size.map(|size| (size.clone(), self.sizes[size])));
     }
 
     fn apply_corrections(&mut self) {
@@ -306,8 +306,11 @@ impl TaskQueue {
                 entry.task = task;
             }
         }
-        (self.corrections, self.sizes) = Default::default();
-        std::mem::take(&mut self.waiting).into_iter().for_each(|entry| self.append(entry));
+        self.corrections = HashMap::new();
+        self.sizes = HashMap::new();
+        for entry in std::mem::take(&mut self.waiting) {
+            self.append(entry);
+        }
     }
 
     fn append(&mut self, entry: Entry) {
@@ -316,7 +319,9 @@ impl TaskQueue {
     }
 
     fn record(&mut self, fields: &[&str]) {
-        self.file.iter_mut().for_each(|file| file.add(fields));
+        if let Some(file) = &mut self.file {
+            file.add(fields);
+        }
     }
 
     fn warn_if_too_large(&mut self, context: &mut Context<'_>, offers: &[Offer]) {
@@ -336,7 +341,7 @@ impl TaskQueue {
     }
 
     fn fill(&mut self, context: &Context<'_>, offer: &Offer) -> Launch {
-        let is_plain = |next: &&Entry| next.task.resources.iter().all(|one| one.kind.reservation.is_none());
+        let is_plain = |next: &&Entry| next.task.resources.iter().all(|resource| resource.kind.reservation.is_none());
         let narrowed = self.waiting.front().filter(is_plain).and_then(|_| without_volume_reservations(offer));
         let mut packing = Packing::new(narrowed.as_ref().unwrap_or(offer));
         let mut launch = Launch { agent: offer.agent.clone(), tasks: Vec::new(), bytes: 0 };
@@ -382,7 +387,9 @@ impl TaskQueue {
         let id = next.next_id().unwrap_or_else(|| next.task.id.clone());
         let entry = self.take_waiting(0)?;
         let mut task = TaskInfo { id: id.clone(), resources, ..entry.task.clone() };
-        follows.iter().for_each(|first| task.follow(first));
+        if let Some(first) = &follows {
+            task.follow(first);
+        }
         self.chains.add(follows.as_ref().unwrap_or(&id).clone(), context.now());
         let launches = entry.launches + 1;
         let first = follows.as_ref().map_or("", TaskId::as_str);

@@ -17,13 +17,13 @@ pub(crate) enum Clock {
 pub(crate) struct Timers {
     pub(crate) clock: Clock,
     /// The deadline, the position among all timers, and the token.
-    set: BTreeSet<(Monotonic, u64, u64)>,
-    next: u64,
+    pending: BTreeSet<(Monotonic, u64, u64)>,
+    last_number: u64,
 }
 
 impl Timers {
     pub(crate) fn new(clock: Clock) -> Self {
-        Self { clock, set: BTreeSet::new(), next: 0 }
+        Self { clock, pending: BTreeSet::new(), last_number: 0 }
     }
 
     pub(crate) fn now(&self) -> Monotonic {
@@ -35,12 +35,12 @@ impl Timers {
     }
 
     pub(crate) fn set(&mut self, wait: Duration, token: u64) {
-        self.next += 1;
-        self.set.insert((self.now() + wait, self.next, token));
+        self.last_number += 1;
+        self.pending.insert((self.now() + wait, self.last_number, token));
     }
 
     pub(crate) fn next_due(&self) -> Option<Monotonic> {
-        self.set.first().map(|(due, ..)| *due)
+        self.pending.first().map(|(due, ..)| *due)
     }
 
     /// Removes the timers that have expired, and returns their tokens in order.
@@ -48,7 +48,7 @@ impl Timers {
         let now = self.now();
         let mut tokens = Vec::new();
         while self.next_due().is_some_and(|due| due <= now) {
-            tokens.extend(self.set.pop_first().map(|(.., token)| token));
+            tokens.extend(self.pending.pop_first().map(|(.., token)| token));
         }
         tokens
     }

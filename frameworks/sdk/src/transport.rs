@@ -31,7 +31,7 @@ pub(crate) fn client(channel: Channel) -> SchedulerServiceClient<Channel> {
 }
 
 /// Opens an event stream and hands its events on until it ends.
-pub(crate) async fn follow(
+pub(crate) async fn forward_events(
     mut client: SchedulerServiceClient<Channel>,
     stream: StreamId,
     subscribe: Subscribe,
@@ -74,7 +74,7 @@ pub(crate) async fn call(
     request: (SessionId, Call),
     inputs: mpsc::Sender<Input>,
 ) {
-    let end = match timeout(CALL_TIMEOUT, make(client, request.into())).await {
+    let end = match timeout(CALL_TIMEOUT, send_request(client, request.into())).await {
         Err(_) => CallEnd::Lost(format!("no answer within {}", span(CALL_TIMEOUT))),
         Ok(Err(status)) => call_end(&status),
         Ok(Ok(Err(invalid))) => CallEnd::Lost(format!("the master sent an invalid answer: {invalid}")),
@@ -84,7 +84,10 @@ pub(crate) async fn call(
     let _ = inputs.send(Input::CallEnded { call, end }).await;
 }
 
-async fn make(mut client: SchedulerServiceClient<Channel>, request: Request) -> Result<Result<Reply, Invalid>, Status> {
+async fn send_request(
+    mut client: SchedulerServiceClient<Channel>,
+    request: Request,
+) -> Result<Result<Reply, Invalid>, Status> {
     Ok(match request {
         Request::Accept(request) => Reply::try_from(client.accept(request).await?.into_inner()),
         Request::Decline(request) => Reply::try_from(client.decline(request).await?.into_inner()),

@@ -47,7 +47,7 @@ impl Scheduler for Counting {
 }
 
 #[tokio::test]
-async fn tasks_go_round_and_everything_is_batched() {
+async fn launches_and_acknowledgements_are_batched() {
     const TASKS: usize = 20_000;
     let master = Master::start().await;
     let mut scheduler = Counting::new(TASKS);
@@ -93,7 +93,7 @@ async fn a_broken_stream_is_resumed_and_the_id_is_kept() {
 }
 
 #[tokio::test]
-async fn a_refused_subscription_ends_it_with_the_field() {
+async fn a_refused_subscription_names_the_field() {
     let master = Master::start().await;
     let framework = Framework::builder("test").master(&master.address).build().unwrap();
     let refusal = proffer_framework::Refusal::Invalid { field: "framework.name".into(), message: "is bad".into() };
@@ -111,7 +111,7 @@ async fn a_refused_subscription_ends_it_with_the_field() {
 }
 
 #[tokio::test]
-async fn an_old_master_is_said_to_lack_named_frameworks() {
+async fn the_error_says_that_an_old_master_lacks_named_frameworks() {
     let master = Master::start().await;
     let framework = Framework::builder("test").master(&master.address).named().build().unwrap();
     let error = framework.run(&mut Counting::new(1)).await.unwrap_err();
@@ -142,7 +142,7 @@ async fn the_leader_is_followed() {
 }
 
 #[tokio::test]
-async fn nobody_there_is_said_in_time() {
+async fn the_driver_gives_up_after_the_connect_timeout() {
     let wait = std::time::Duration::from_millis(300);
     let framework = Framework::builder("test").master("127.0.0.1:1").connect_timeout(wait);
     let error = framework.run(&mut Counting::new(1)).await.unwrap_err();
@@ -175,7 +175,7 @@ async fn a_scheduler_is_told_why_no_master_answers() {
 }
 
 #[tokio::test]
-async fn a_task_with_a_mistake_is_refused_before_it_travels() {
+async fn an_invalid_task_is_rejected_before_it_is_sent() {
     struct Careless(Vec<String>);
 
     impl Scheduler for Careless {

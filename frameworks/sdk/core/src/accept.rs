@@ -14,10 +14,10 @@ use std::{
 
 /// How many acceptances in a row may be refused here before their offers are kept away as the scheduler says. One that
 /// repeats a mistake would be offered the same agent again without end.
-const REFUSALS_MAX: u32 = 16;
+const REJECTED_ACCEPTANCES_MAX: u32 = 16;
 
 /// Has offers made again at once.
-const AT_ONCE: Filters = Filters { refuse: Duration::ZERO };
+const NO_FILTER: Filters = Filters { refuse: Duration::ZERO };
 
 impl Session {
     pub(crate) fn on_accept(&mut self, acceptances: Vec<Acceptance>, all_or_nothing: bool) {
@@ -31,21 +31,21 @@ impl Session {
         let rejection = rejection.or_else(|| too_large(&acceptances));
         let rejection = rejection.or_else(|| {
             let mut launches = acceptances.iter().flat_map(|acceptance| &acceptance.launches);
-            launches.find_map(|launch| (self.config.check)(launch).into_iter().next()).map(|(_, wrong)| wrong)
+            launches.find_map(|launch| (self.config.check)(launch).into_iter().next()).map(|(_, rejection)| rejection)
         });
         let rejection = rejection.or_else(|| {
             let mut seen = BTreeSet::new();
             let launches = acceptances.iter().flat_map(|acceptance| &acceptance.launches);
-            launches.flat_map(|launch| &launch.tasks).find_map(|task| self.unusable(&task.id, &mut seen))
+            launches.flat_map(|launch| &launch.tasks).find_map(|task| self.check_can_track(&task.id, &mut seen))
         });
         if let Some(rejection) = rejection {
             return self.reject_all(&acceptances, &rejection);
         }
-        self.refusals = 0;
+        self.rejected_acceptances = 0;
         for acceptance in &acceptances {
-            self.enter(acceptance);
+            self.track_launches(acceptance);
         }
-        self.calls.accept_apart(acceptances, true);
+        self.calls.accept_separately(acceptances, true);
     }
 
     fn accept_one(&mut self, mut acceptance: Acceptance) {
@@ -54,26 +54,27 @@ impl Session {
             return self.reject_all(std::slice::from_ref(&acceptance), &rejection);
         }
         let mut seen = BTreeSet::new();
-        let asked = task_ids(std::slice::from_ref(&acceptance)).count();
+        let requested = task_ids(std::slice::from_ref(&acceptance)).count();
         let launches = std::mem::take(&mut acceptance.launches);
-        acceptance.launches = launches.into_iter().filter_map(|launch| self.usable(launch, &mut seen)).collect();
-        let left = task_ids(std::slice::from_ref(&acceptance)).count();
-        self.refusals = if left == 0 && asked > 0 { self.refusals.saturating_add(1) } else { 0 };
-        if left < asked && self.refusals <= REFUSALS_MAX {
-            acceptance.filters = AT_ONCE;
+        acceptance.launches = launches.into_iter().filter_map(|launch| self.valid_part(launch, &mut seen)).collect();
+        let remaining = task_ids(std::slice::from_ref(&acceptance)).count();
+        self.rejected_acceptances =
+            if remaining == 0 && requested > 0 { self.rejected_acceptances.saturating_add(1) } else { 0 };
+        if remaining < requested && self.rejected_acceptances <= REJECTED_ACCEPTANCES_MAX {
+            acceptance.filters = NO_FILTER;
         }
-        self.enter(&acceptance);
+        self.track_launches(&acceptance);
         self.calls.accept(acceptance);
     }
 
     /// The part of a launch that can be asked for; of a group, all or nothing.
-    fn usable(&mut self, mut launch: Launch, seen: &mut BTreeSet<TaskId>) -> Option<Launch> {
-        let mut usable = Vec::new();
+    fn valid_part(&mut self, mut launch: Launch, seen: &mut BTreeSet<TaskId>) -> Option<Launch> {
+        let mut valid = Vec::new();
         let mut refused = Vec::new();
-        let mut wrong: BTreeMap<usize, Rejection> = (self.config.check)(&launch).into_iter().collect();
+        let mut invalid: BTreeMap<usize, Rejection> = (self.config.check)(&launch).into_iter().collect();
         for (index, task) in std::mem::take(&mut launch.tasks).into_iter().enumerate() {
-            match wrong.remove(&index).or_else(|| self.unusable(&task.id, seen)) {
-                None => usable.push(task),
+            match invalid.remove(&index).or_else(|| self.check_can_track(&task.id, seen)) {
+                None => valid.push(task),
                 Some(rejection) => refused.push((task.id.clone(), rejection)),
             }
         }
@@ -81,17 +82,17 @@ impl Session {
             && let Some((_, first)) = refused.first()
         {
             let first = first.clone();
-            refused.extend(usable.drain(..).map(|task| (task.id.clone(), first.clone())));
+            refused.extend(valid.drain(..).map(|task| (task.id.clone(), first.clone())));
         }
         for (task, rejection) in refused {
             self.deliver(SchedulerEvent::Rejected { task, rejection });
         }
-        launch.tasks = usable;
+        launch.tasks = valid;
         (!launch.tasks.is_empty()).then_some(launch)
     }
 
     /// Why a task cannot be asked for; `seen` are those of the same call before it.
-    fn unusable(&self, task: &TaskId, seen: &mut BTreeSet<TaskId>) -> Option<Rejection> {
+    fn check_can_track(&self, task: &TaskId, seen: &mut BTreeSet<TaskId>) -> Option<Rejection> {
         if self.tasks.contains(task) || seen.contains(task) {
             let message = format!("task id {task} was used before; every task needs a new one");
             return Some(reject(RejectionKind::Invalid, message));
@@ -115,17 +116,18 @@ impl Session {
         for task in task_ids(acceptances) {
             self.deliver(SchedulerEvent::Rejected { task: task.clone(), rejection: rejection.clone() });
         }
-        self.refusals = self.refusals.saturating_add(1);
+        self.rejected_acceptances = self.rejected_acceptances.saturating_add(1);
         let offers = acceptances.iter().flat_map(|acceptance| &acceptance.offers);
-        let left: Vec<_> = offers.filter(|offer| self.offers.remove(*offer).is_some()).cloned().collect();
-        if !left.is_empty() {
-            let filters = if self.refusals <= REFUSALS_MAX { AT_ONCE } else { Filters::default() };
-            self.calls.decline(left, filters);
+        let remaining: Vec<_> = offers.filter(|offer| self.offers.remove(*offer).is_some()).cloned().collect();
+        if !remaining.is_empty() {
+            let filters =
+                if self.rejected_acceptances <= REJECTED_ACCEPTANCES_MAX { NO_FILTER } else { Filters::default() };
+            self.calls.decline(remaining, filters);
         }
     }
 
     /// Takes the offers out and the tasks in.
-    fn enter(&mut self, acceptance: &Acceptance) {
+    fn track_launches(&mut self, acceptance: &Acceptance) {
         let agent: Option<AgentId> = acceptance.offers.iter().filter_map(|offer| self.offers.remove(offer)).next();
         for task in acceptance.launches.iter().flat_map(|launch| &launch.tasks) {
             self.tasks.launch(task.id.clone(), agent.clone());
@@ -159,7 +161,7 @@ impl Session {
         for acceptance in &accept.acceptances {
             let mut tasks = task_ids(std::slice::from_ref(acceptance)).peekable();
             if tasks.peek().is_some() && tasks.all(|task| refused.contains(task)) {
-                self.calls.decline(acceptance.offers.clone(), AT_ONCE);
+                self.calls.decline(acceptance.offers.clone(), NO_FILTER);
             }
         }
     }
@@ -174,16 +176,18 @@ impl Session {
         };
         let part = RefusedPart::read(&field).filter(|_| !accept.all_or_nothing);
         let rejection = Rejection { kind, field, message: refusal.to_string(), free: None };
-        let Some(wrong) = part.and_then(|part| part.take_out(&mut accept)) else {
-            let all: BTreeSet<TaskId> = task_ids(&accept.acceptances).cloned().collect();
-            all.iter().for_each(|task| self.on_rejected(task, rejection.clone()));
-            return self.decline_unused(&accept, &all);
+        let Some(refused) = part.and_then(|part| part.take_out(&mut accept)) else {
+            let tasks: BTreeSet<TaskId> = task_ids(&accept.acceptances).cloned().collect();
+            for task in &tasks {
+                self.on_rejected(task, rejection.clone());
+            }
+            return self.decline_unused(&accept, &tasks);
         };
-        for task in wrong {
+        for task in refused {
             self.on_rejected(&task, rejection.clone());
         }
         if !accept.acceptances.is_empty() {
-            self.calls.accept_apart(accept.acceptances, false);
+            self.calls.accept_separately(accept.acceptances, false);
         }
     }
 
@@ -205,7 +209,7 @@ impl Session {
     }
 
     fn on_accepted(&mut self, task: &TaskId) {
-        if let Some(policy) = self.tasks.accepted(task) {
+        if let Some(policy) = self.tasks.mark_accepted(task) {
             self.calls.kill(vec![task.clone()], policy);
         }
     }
@@ -218,7 +222,7 @@ impl Session {
 
     /// Nothing is said about the task until the master has been asked.
     fn on_outcome_unknown(&mut self, task: &TaskId) {
-        if self.tasks.unresolved(task) {
+        if self.tasks.mark_unresolved(task) {
             self.queries.ask(task.clone(), self.tasks.agent_of(task), self.now, false);
         }
     }

@@ -49,10 +49,10 @@ mod tests {
 
     #[test]
     fn fields_are_read() {
-        let place = |acceptance, launch| Some(RefusedPart { acceptance, launch });
-        assert_eq!(RefusedPart::read("accepts[3].operations[1].launch.tasks[2].command"), place(3, Some((1, Some(2)))));
-        assert_eq!(RefusedPart::read("accepts[3].operations[1].launch.executor.id"), place(3, Some((1, None))));
-        assert_eq!(RefusedPart::read("accepts[0].offer_ids[1]"), place(0, None));
+        let part = |acceptance, launch| Some(RefusedPart { acceptance, launch });
+        assert_eq!(RefusedPart::read("accepts[3].operations[1].launch.tasks[2].command"), part(3, Some((1, Some(2)))));
+        assert_eq!(RefusedPart::read("accepts[3].operations[1].launch.executor.id"), part(3, Some((1, None))));
+        assert_eq!(RefusedPart::read("accepts[0].offer_ids[1]"), part(0, None));
         assert_eq!(RefusedPart::read("session_id"), None);
     }
 }

@@ -37,7 +37,7 @@ pub(crate) const ITEMS_MAX: usize = 2000;
 /// Waiting calls that are searched for one to merge with. Searching all would make a long queue quadratic.
 const SEARCHED_MAX: usize = 32;
 /// How long calls wait after one was lost.
-const HOLD: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
+const LOSS_BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 /// An entry of the queue.
 #[derive(Debug)]
@@ -64,7 +64,7 @@ pub(crate) struct Calls {
     /// The lists of demands in the queue. Searching for them after each answer would make a long queue quadratic.
     waiting_demands: usize,
     in_flight: BTreeMap<CallId, InFlight>,
-    held_until: Option<Monotonic>,
+    paused_until: Option<Monotonic>,
     losses: u32,
     acknowledged_at: Option<Monotonic>,
     /// When the last call left.
@@ -85,14 +85,14 @@ impl Calls {
             queue,
             waiting_demands: 0,
             in_flight,
-            held_until: None,
+            paused_until: None,
             losses: 0,
             acknowledged_at: None,
             sent_at: Monotonic::default(),
         }
     }
 
-    pub(crate) fn waiting(&self) -> usize {
+    pub(crate) fn queue_length(&self) -> usize {
         self.queue.len()
     }
 
@@ -102,12 +102,12 @@ impl Calls {
 
     /// Whether a list of demands waits or is under way. Later changes gather meanwhile.
     pub(crate) fn has_demands(&self) -> bool {
-        self.waiting_demands > 0 || self.count(|call| matches!(call, Outgoing::SetDemands(_))) > 0
+        self.waiting_demands > 0 || self.count_in_flight(|call| matches!(call, Outgoing::SetDemands(_))) > 0
     }
 
     /// A teardown is under way.
-    pub(crate) fn tears_down(&self) -> bool {
-        self.count(|call| matches!(call, Outgoing::Teardown)) > 0
+    pub(crate) fn is_tearing_down(&self) -> bool {
+        self.count_in_flight(|call| matches!(call, Outgoing::Teardown)) > 0
     }
 
     pub(crate) fn tickets(&self) -> Vec<Ticket> {
@@ -140,7 +140,7 @@ impl Calls {
     }
 
     /// The waiting calls that can take further items of this kind without changing the order, the newest first.
-    fn open(&mut self, kind: Kind) -> impl Iterator<Item = &mut Outgoing> {
+    fn mergeable(&mut self, kind: Kind) -> impl Iterator<Item = &mut Outgoing> {
         self.queue.iter_mut().rev().take(SEARCHED_MAX).map_while(move |queued| match queued {
             Queued::Call(call) if call.kind() == Some(kind) => Some(call),
             _ => None,
@@ -150,7 +150,7 @@ impl Calls {
     /// Adds to an Accept that has not left yet.
     pub(crate) fn accept(&mut self, acceptance: Acceptance) {
         let added = weigh(&acceptance);
-        let open = self.open(Kind::OffersAndDemands).find_map(|call| match call {
+        let mergeable = self.mergeable(Kind::OffersAndDemands).find_map(|call| match call {
             Outgoing::Accept { accept, weight, sent: None }
                 if !accept.all_or_nothing && *weight + added <= WEIGHT_MAX =>
             {
@@ -158,17 +158,17 @@ impl Calls {
             }
             _ => None,
         });
-        match open {
+        match mergeable {
             Some((accept, weight)) => {
                 *weight += added;
                 accept.acceptances.push(acceptance);
             }
-            None => self.accept_apart(vec![acceptance], false),
+            None => self.accept_separately(vec![acceptance], false),
         }
     }
 
     /// An Accept of its own.
-    pub(crate) fn accept_apart(&mut self, acceptances: Vec<Acceptance>, all_or_nothing: bool) {
+    pub(crate) fn accept_separately(&mut self, acceptances: Vec<Acceptance>, all_or_nothing: bool) {
         self.next_request += 1;
         let request = RequestId::new(format!("{}-{}", self.request_prefix, self.next_request))
             .expect("a short prefix of letters and digits with a number is an id");
@@ -181,49 +181,49 @@ impl Calls {
     }
 
     /// Adds to a Decline that has not left yet.
-    pub(crate) fn decline(&mut self, added: Vec<OfferId>, wanted: Filters) {
-        for call in self.open(Kind::OffersAndDemands) {
+    pub(crate) fn decline(&mut self, added: Vec<OfferId>, new_filters: Filters) {
+        for call in self.mergeable(Kind::OffersAndDemands) {
             if let Outgoing::Decline { offers, filters } = call
-                && *filters == wanted
+                && *filters == new_filters
                 && offers.len() + added.len() <= ITEMS_MAX
             {
                 return offers.extend(added);
             }
         }
         for part in added.chunks(ITEMS_MAX) {
-            self.push(Outgoing::Decline { offers: part.to_vec(), filters: wanted });
+            self.push(Outgoing::Decline { offers: part.to_vec(), filters: new_filters });
         }
     }
 
     /// Adds to a Kill that has not left yet.
-    pub(crate) fn kill(&mut self, added: Vec<TaskId>, wanted: KillPolicy) {
-        for call in self.open(Kind::Kills) {
+    pub(crate) fn kill(&mut self, added: Vec<TaskId>, new_policy: KillPolicy) {
+        for call in self.mergeable(Kind::Kills) {
             if let Outgoing::Kill { tasks, policy } = call
-                && *policy == wanted
+                && *policy == new_policy
                 && tasks.len() + added.len() <= ITEMS_MAX
             {
                 return tasks.extend(added);
             }
         }
         for part in added.chunks(ITEMS_MAX) {
-            self.push(Outgoing::Kill { tasks: part.to_vec(), policy: wanted });
+            self.push(Outgoing::Kill { tasks: part.to_vec(), policy: new_policy });
         }
     }
 
     /// A call was lost: the others wait a little.
-    pub(crate) fn hold(&mut self, now: Monotonic, jitter_permille: u16) {
-        let wait = HOLD.pause_after(self.losses);
+    pub(crate) fn pause_after_loss(&mut self, now: Monotonic, jitter_permille: u16) {
+        let wait = LOSS_BACKOFF.pause_after(self.losses);
         self.losses = self.losses.saturating_add(1);
-        self.held_until = Some(now + wait * (1000 + u32::from(jitter_permille)) / 2000);
+        self.paused_until = Some(now + wait * (1000 + u32::from(jitter_permille)) / 2000);
     }
 
     /// Calls may leave again.
-    pub(crate) fn release(&mut self) {
-        self.held_until = None;
+    pub(crate) fn end_pause(&mut self) {
+        self.paused_until = None;
     }
 
     /// A call was answered.
-    pub(crate) fn settle(&mut self) {
+    pub(crate) fn reset_losses(&mut self) {
         self.losses = 0;
     }
 
@@ -231,18 +231,18 @@ impl Calls {
         self.in_flight.remove(&call)
     }
 
-    pub(crate) fn take_latest(&mut self) -> Option<Outgoing> {
+    pub(crate) fn take_newest_in_flight(&mut self) -> Option<Outgoing> {
         self.in_flight.pop_last().map(|(_, in_flight)| in_flight.call)
     }
 
     /// Takes out every Accept, waiting or under way, of which this holds.
     pub(crate) fn take_accepts(
         &mut self,
-        mut wanted: impl FnMut(Option<Epoch>) -> bool,
+        mut is_selected: impl FnMut(Option<Epoch>) -> bool,
     ) -> Vec<(Accept, Option<Epoch>)> {
         let mut taken = Vec::new();
         let mut keep = |call: &Outgoing| match call {
-            Outgoing::Accept { accept, sent, .. } if wanted(*sent) => {
+            Outgoing::Accept { accept, sent, .. } if is_selected(*sent) => {
                 taken.push((accept.clone(), *sent));
                 false
             }
@@ -256,20 +256,20 @@ impl Calls {
         taken
     }
 
-    fn count(&self, counted: impl Fn(&Outgoing) -> bool) -> usize {
-        self.in_flight.values().filter(|in_flight| counted(&in_flight.call)).count()
+    fn count_in_flight(&self, is_counted: impl Fn(&Outgoing) -> bool) -> usize {
+        self.in_flight.values().filter(|in_flight| is_counted(&in_flight.call)).count()
     }
 
     /// The next call in line, if it may leave now.
-    fn next(&mut self, stored_version: Option<u64>) -> Option<Outgoing> {
+    fn take_next(&mut self, stored_version: Option<u64>) -> Option<Outgoing> {
         let is_stored =
             |queued: &mut Queued| matches!(queued, Queued::Version(version) if Some(*version) <= stored_version);
         while self.queue.pop_front_if(is_stored).is_some() {}
         let Queued::Call(head) = self.queue.front()? else { return None };
-        let mut under_way = 0;
+        let mut in_flight_count = 0;
         for kind in self.in_flight.values().filter_map(|in_flight| in_flight.call.kind()) {
-            under_way += 1;
-            if kind == Kind::Alone || Some(kind) != head.kind() || under_way >= IN_FLIGHT_MAX {
+            in_flight_count += 1;
+            if kind == Kind::Alone || Some(kind) != head.kind() || in_flight_count >= IN_FLIGHT_MAX {
                 return None;
             }
         }
@@ -288,12 +288,11 @@ impl Session {
         if !self.link.is_open() {
             return None;
         }
-        let held = self.calls.held_until;
-        let asking = self.calls.count(|call| matches!(call, Outgoing::Reconcile(_)));
-        let asked = self.queries.next_due().filter(|_| asking < RECONCILES_IN_FLIGHT_MAX);
-        match held {
-            Some(held) => Some(held),
-            None => [asked, self.acknowledge_due(), self.demands_due(), self.keep_alive_due(), self.poll_due()]
+        let reconciles_in_flight = self.calls.count_in_flight(|call| matches!(call, Outgoing::Reconcile(_)));
+        let query_due = self.queries.next_due().filter(|_| reconciles_in_flight < RECONCILES_IN_FLIGHT_MAX);
+        match self.calls.paused_until {
+            Some(until) => Some(until),
+            None => [query_due, self.acknowledge_due(), self.demands_due(), self.keep_alive_due(), self.poll_due()]
                 .into_iter()
                 .flatten()
                 .min(),
@@ -302,23 +301,23 @@ impl Session {
 
     /// When what is to be acknowledged may leave; none: there is nothing, or an answer lets go of it.
     fn acknowledge_due(&self) -> Option<Monotonic> {
-        let under_way = self.calls.count(|call| matches!(call, Outgoing::Acknowledge(_)));
-        if self.acknowledgements.ready() == 0 || under_way >= ACKNOWLEDGES_IN_FLIGHT_MAX {
+        let in_flight_count = self.calls.count_in_flight(|call| matches!(call, Outgoing::Acknowledge(_)));
+        if self.acknowledgements.ready_count() == 0 || in_flight_count >= ACKNOWLEDGES_IN_FLIGHT_MAX {
             return None;
         }
-        let gathered = ACKNOWLEDGE_GATHERED_MAX.min(self.config.wants.credit.updates as usize / 2);
-        let paused = self.calls.acknowledged_at.filter(|_| self.acknowledgements.ready() < gathered);
-        Some(paused.map_or(self.now, |last| last + ACKNOWLEDGE_PAUSE))
+        let batch_size = ACKNOWLEDGE_GATHERED_MAX.min(self.config.wants.credit.updates as usize / 2);
+        let last_sent = self.calls.acknowledged_at.filter(|_| self.acknowledgements.ready_count() < batch_size);
+        Some(last_sent.map_or(self.now, |last| last + ACKNOWLEDGE_PAUSE))
     }
 
     /// Sends what may be sent.
-    pub(crate) fn pump(&mut self) {
-        if !self.link.is_open() || self.calls.held_until.is_some_and(|until| until > self.now) {
+    pub(crate) fn send_due_calls(&mut self) {
+        if !self.link.is_open() || self.calls.paused_until.is_some_and(|until| until > self.now) {
             return;
         }
-        self.calls.held_until = None;
+        self.calls.paused_until = None;
         if self.config.by_name
-            && self.calls.count(|call| matches!(call, Outgoing::WriteState { .. })) == 0
+            && self.calls.count_in_flight(|call| matches!(call, Outgoing::WriteState { .. })) == 0
             && let Some(write) = self.state.next_write()
         {
             self.send(write);
@@ -328,7 +327,7 @@ impl Session {
         {
             self.calls.push(call);
         }
-        while let Some(mut call) = self.calls.next(self.state.stored_version()) {
+        while let Some(mut call) = self.calls.take_next(self.state.stored_version()) {
             if matches!(call, Outgoing::SetDemands { .. }) && !self.master_has_demands() {
                 continue;
             }
@@ -343,9 +342,9 @@ impl Session {
             self.send(Outgoing::Acknowledge(batch));
         }
         self.poll_if_due();
-        while self.calls.count(|call| matches!(call, Outgoing::Reconcile(_))) < RECONCILES_IN_FLIGHT_MAX {
-            let Some(asked) = self.queries.take(self.now, ITEMS_MAX, &self.tasks) else { break };
-            self.send(Outgoing::Reconcile(asked));
+        while self.calls.count_in_flight(|call| matches!(call, Outgoing::Reconcile(_))) < RECONCILES_IN_FLIGHT_MAX {
+            let Some(queries) = self.queries.take(self.now, ITEMS_MAX, &self.tasks) else { break };
+            self.send(Outgoing::Reconcile(queries));
         }
         self.keep_alive_if_due();
     }

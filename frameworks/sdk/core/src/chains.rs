@@ -22,8 +22,8 @@ pub struct Chains {
 
 #[derive(Debug)]
 struct Chain {
-    launched: Duration,
-    left: usize,
+    launched_at: Duration,
+    unfinished: usize,
     ran: usize,
 }
 
@@ -47,22 +47,22 @@ impl Chains {
 
     /// Counts a launched task for the chain that begins with `first`.
     pub fn add(&mut self, first: TaskId, now: Duration) {
-        self.active.entry(first).or_insert(Chain { launched: now, left: 0, ran: 0 }).left += 1;
+        self.active.entry(first).or_insert(Chain { launched_at: now, unfinished: 0, ran: 0 }).unfinished += 1;
     }
 
     /// Counts the end of a task in the chain that begins with `first`.
     pub fn remove(&mut self, first: &TaskId, has_run: bool, now: Duration) {
         let Some(chain) = self.active.get_mut(first) else { return };
-        chain.left -= 1;
+        chain.unfinished -= 1;
         chain.ran += usize::from(has_run);
         if !has_run {
             // It may have waited behind a long task, and more long tasks may follow.
             self.successors = 0;
         }
-        if chain.left > 0 {
+        if chain.unfinished > 0 {
             return;
         }
-        let took = now.saturating_sub(chain.launched).max(Duration::from_millis(1));
+        let took = now.saturating_sub(chain.launched_at).max(Duration::from_millis(1));
         let fit = (CHAIN_TIME.div_duration_f64(took) * chain.ran as f64) as usize;
         // Chains at most double, so that a few short tasks cause no long chains.
         let tasks = fit.min((self.successors + 1).max(2 * chain.ran));
@@ -84,9 +84,13 @@ mod tests {
     /// Runs a chain of so many tasks in so many milliseconds. Returns the number of successors for the next one.
     fn run(chains: &mut Chains, tasks: usize, took_ms: u64) -> usize {
         let start = Duration::ZERO;
-        (0..tasks).for_each(|_| chains.add(id("a"), start));
+        for _ in 0..tasks {
+            chains.add(id("a"), start);
+        }
         assert_eq!(chains.running(), 1);
-        (0..tasks).for_each(|_| chains.remove(&id("a"), true, start + Duration::from_millis(took_ms)));
+        for _ in 0..tasks {
+            chains.remove(&id("a"), true, start + Duration::from_millis(took_ms));
+        }
         chains.successors(MANY)
     }
 
@@ -112,7 +116,9 @@ mod tests {
         let mut chains = Chains::default();
         let now = Duration::ZERO;
         run(&mut chains, 100, 100);
-        (0..2).for_each(|_| chains.add(id("b"), now));
+        for _ in 0..2 {
+            chains.add(id("b"), now);
+        }
         chains.remove(&id("b"), false, now);
         assert_eq!((chains.running(), chains.successors(MANY)), (1, 0));
     }

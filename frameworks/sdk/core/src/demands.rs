@@ -10,7 +10,7 @@ use proto_types::{
 use std::{collections::BTreeSet, time::Duration};
 
 /// Changes gather for this time. Tasks that find room at once then cause no call.
-const GATHER: Duration = Duration::from_millis(100);
+const BATCH_DELAY: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
 pub(crate) struct Demands {
@@ -54,7 +54,7 @@ impl Session {
     }
 
     fn schedule_demands(&mut self) {
-        let due = self.demands.due.unwrap_or(self.now + GATHER);
+        let due = self.demands.due.unwrap_or(self.now + BATCH_DELAY);
         self.demands.due = (self.demands.latest != self.demands.sent).then_some(due);
     }
 

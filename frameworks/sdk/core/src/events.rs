@@ -15,16 +15,16 @@ impl Session {
         if event.epoch < self.epoch {
             let message =
                 format!("the master has epoch {}, but the newer epoch {} has already begun", event.epoch, self.epoch);
-            return self.lose_link(&message);
+            return self.reconnect_later(&message);
         }
-        self.link.note_activity(self.now);
+        self.link.record_activity(self.now);
         let NumberedEvent { number, epoch, event } = event;
         match event {
             Event::Subscribed { framework, session, cluster, heartbeat_interval, resumed, capabilities, .. } => {
                 self.epoch = epoch;
                 self.master_capabilities = capabilities;
                 self.link.open(stream, heartbeat_interval, self.now);
-                self.keep(&framework, &cluster);
+                self.store_identity(&framework, &cluster);
                 self.deliver_state();
                 self.deliver(SchedulerEvent::Subscribed { framework, resumed });
                 self.on_subscribed(session, number, resumed);
@@ -38,10 +38,10 @@ impl Session {
             }
             Event::StoredState { version, entries } if !self.link.is_open() => self.state.receive(version, entries),
             Event::Closed { reason, message } => self.on_closed(reason, message),
-            _ if !self.link.is_open() => self.lose_link("the master's first event was not the subscription"),
+            _ if !self.link.is_open() => self.reconnect_later("the master's first event was not the subscription"),
             Event::Heartbeat => {
-                self.link.settle();
-                self.missed_any(number);
+                self.link.reset_failures();
+                self.check_for_gap(number);
             }
             event => {
                 if self.is_next(number) {
@@ -59,23 +59,23 @@ impl Session {
         }
         if number > subscription.last + 1 {
             let message = format!("event {} is missing", subscription.last + 1);
-            self.lose_link(&message);
+            self.reconnect_later(&message);
             return false;
         }
         subscription.last = number;
         true
     }
 
-    fn missed_any(&mut self, number: u64) {
+    fn check_for_gap(&mut self, number: u64) {
         if let Some(subscription) = &self.subscription
             && number > subscription.last
         {
             let message = format!("event {} is missing", subscription.last + 1);
-            self.lose_link(&message);
+            self.reconnect_later(&message);
         }
     }
 
-    fn keep(&mut self, framework: &FrameworkId, cluster: &ClusterId) {
+    fn store_identity(&mut self, framework: &FrameworkId, cluster: &ClusterId) {
         let info = &mut self.config.framework;
         if info.id.as_ref() == Some(framework) && self.config.cluster.as_ref() == Some(cluster) {
             return;
@@ -86,18 +86,19 @@ impl Session {
     }
 
     fn on_subscribed(&mut self, session: SessionId, number: u64, resumed: bool) {
-        let goes_on = resumed && self.subscription.as_ref().is_some_and(|subscription| subscription.session == session);
-        self.renew_demands(goes_on);
-        if goes_on {
+        let is_same_session =
+            resumed && self.subscription.as_ref().is_some_and(|subscription| subscription.session == session);
+        self.renew_demands(is_same_session);
+        if is_same_session {
             return;
         }
-        let first = self.subscription.is_none();
+        let is_first = self.subscription.is_none();
         self.subscription = Some(Subscription { session, last: number, resumable: true });
-        self.begin_session(first);
+        self.begin_session(is_first);
     }
 
     /// Earlier offers are gone, the fate of calls under way is looked into, and every task is asked about.
-    fn begin_session(&mut self, first: bool) {
+    fn begin_session(&mut self, is_first: bool) {
         let offers: Vec<OfferId> = std::mem::take(&mut self.offers).into_keys().collect();
         if !offers.is_empty() {
             self.deliver(SchedulerEvent::Rescinded(offers));
@@ -105,12 +106,12 @@ impl Session {
         self.await_reconciliation();
         self.resolve_old_accepts();
         self.repeat_old_calls();
-        self.calls.release();
+        self.calls.end_pause();
         self.send_demands_first();
-        if first && self.adopted {
-            self.ask_about_all(false);
+        if is_first && self.adopted {
+            self.reconcile_all_tasks(false);
         }
-        self.ask_about_tasks();
+        self.reconcile_known_tasks();
         self.kill_again();
     }
 
@@ -122,10 +123,10 @@ impl Session {
             }
             CloseReason::Removed => self.stop(Outcome::Removed { message }),
             CloseReason::TooSlow => {
-                self.lose_resume();
-                self.lose_link(&message);
+                self.disable_resume();
+                self.reconnect_later(&message);
             }
-            CloseReason::LeadershipLost => self.follow(None),
+            CloseReason::LeadershipLost => self.follow_leader(None),
             CloseReason::Reconnected => self.on_replaced(&message),
         }
     }

@@ -157,7 +157,7 @@ pub enum Question {
 impl Question {
     /// Whether it may be asked again when nobody knows whether it arrived, and should be: what is reserved twice is
     /// reserved once.
-    pub(crate) const fn is_repeated(&self) -> bool {
+    pub(crate) const fn is_safe_to_retry(&self) -> bool {
         matches!(self, Self::Reserve { .. } | Self::Unreserve { .. } | Self::DestroyVolume { .. } | Self::Stored)
     }
 

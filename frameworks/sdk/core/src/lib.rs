@@ -77,7 +77,7 @@ pub struct Session {
     long_wait: Option<long_waits::LongWait>,
     demands: demands::Demands,
     /// Acceptances in a row of which this session refused every task.
-    refusals: u32,
+    rejected_acceptances: u32,
     stopping: Option<Stopping>,
     started: Option<Monotonic>,
     now: Monotonic,
@@ -122,7 +122,7 @@ impl Session {
             state: stored_state::StoredState::default(),
             long_wait: None,
             demands: demands::Demands::default(),
-            refusals: 0,
+            rejected_acceptances: 0,
             stopping: None,
             started: None,
             now: Monotonic::default(),
@@ -155,7 +155,7 @@ impl Session {
                 self.report_if_reconciled();
             }
         }
-        self.pump();
+        self.send_due_calls();
         self.stop_if_done();
         std::mem::take(&mut self.out)
     }
@@ -205,8 +205,8 @@ impl Session {
         (!self.link.has_reached_master()).then(|| started + timeout)
     }
 
-    fn deliver(&mut self, notice: SchedulerEvent) {
-        self.out.push(Effect::Deliver(notice));
+    fn deliver(&mut self, event: SchedulerEvent) {
+        self.out.push(Effect::Deliver(event));
     }
 
     fn ignore(&mut self, input: Input) -> Vec<Effect> {
@@ -235,22 +235,22 @@ impl Session {
 
     fn stop_if_done(&mut self) {
         let Some(stopping) = &self.stopping else { return };
-        let late = stopping.deadline <= self.now;
+        let is_overdue = stopping.deadline <= self.now;
         if stopping.teardown {
-            if late {
+            if is_overdue {
                 let message = self.link.last_error().to_owned();
                 self.stop(Outcome::TeardownUnconfirmed { message });
             }
             return;
         }
         if self.state.awaited_version().is_some() {
-            if late {
+            if is_overdue {
                 self.stop(Outcome::StateUnconfirmed);
             }
             return;
         }
-        let quiet = self.calls.is_idle() && self.acknowledgements.is_empty();
-        if late || quiet || !self.link.is_open() {
+        let is_idle = self.calls.is_idle() && self.acknowledgements.is_empty();
+        if is_overdue || is_idle || !self.link.is_open() {
             self.stop(Outcome::Asked);
         }
     }

@@ -20,10 +20,10 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_
 const HEARTBEATS_MISSED_MAX: u32 = 5;
 
 /// How long a master may take to answer before the scheduler is notified.
-const NOTICE_DELAY: Duration = Duration::from_secs(2);
+const REPORT_DELAY: Duration = Duration::from_secs(2);
 
 /// How often the scheduler is notified that there still is no subscription.
-const NOTICE_INTERVAL: Duration = Duration::from_secs(15);
+const REPORT_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Other streams that took the place of the present one, in a row: this scheduler opened none of them, so there is another
 /// one, and masters of earlier versions do not say so.
@@ -39,7 +39,7 @@ pub(crate) struct Link {
     /// Who leads, as far as anybody said.
     leader: Option<String>,
     /// Whom the present stream goes to.
-    trying: String,
+    current_master: String,
     next_master: usize,
     next_stream: u64,
     /// Failures in a row.
@@ -48,9 +48,9 @@ pub(crate) struct Link {
     replacements: u32,
     last_error: String,
     /// When the scheduler is notified again that there is no subscription. None: it was not notified yet.
-    notice_due: Option<Monotonic>,
+    report_due: Option<Monotonic>,
     /// The last stream on which a master has taken the scheduler, as the active one or as a standby.
-    answered: Option<StreamId>,
+    answered_stream: Option<StreamId>,
 }
 
 #[derive(Debug, Default)]
@@ -64,7 +64,7 @@ enum State {
         stream: StreamId,
         until: Monotonic,
         /// When the scheduler is notified that nobody has answered yet.
-        notice: Monotonic,
+        report_at: Monotonic,
     },
     Open {
         stream: StreamId,
@@ -84,7 +84,7 @@ impl Link {
     }
 
     pub(crate) const fn has_reached_master(&self) -> bool {
-        self.answered.is_some()
+        self.answered_stream.is_some()
     }
 
     /// The last failure, for people.
@@ -96,7 +96,7 @@ impl Link {
         match &self.state {
             State::Idle | State::Stopped => None,
             State::Waiting { until } => Some(*until),
-            State::Opening { until, notice, .. } => Some(*until.min(notice)),
+            State::Opening { until, report_at, .. } => Some(*until.min(report_at)),
             State::Open { heartbeat, last_seen, .. } => Some(*last_seen + *heartbeat * HEARTBEATS_MISSED_MAX),
         }
     }
@@ -115,49 +115,49 @@ impl Link {
     }
 
     /// The stream lives.
-    pub(crate) fn note_activity(&mut self, now: Monotonic) {
+    pub(crate) fn record_activity(&mut self, now: Monotonic) {
         if let State::Open { last_seen, .. } = &mut self.state {
             *last_seen = now;
         }
     }
 
     /// It lived for a while: the next failure is a first one.
-    pub(crate) fn settle(&mut self) {
+    pub(crate) fn reset_failures(&mut self) {
         self.failures = 0;
         self.redirects = 0;
         self.replacements = 0;
     }
 
     pub(crate) fn open(&mut self, stream: StreamId, heartbeat: Duration, now: Monotonic) {
-        self.note_answer(stream);
+        self.record_answer(stream);
         let heartbeat = heartbeat.max(Duration::from_millis(1));
         self.state = State::Open { stream, heartbeat, last_seen: now };
     }
 
     /// The subscription stays open while the master repeats that this is a standby. Returns whether that is news.
     pub(crate) fn stand_by(&mut self, stream: StreamId, heartbeat: Duration, now: Monotonic) -> bool {
-        let is_news = self.answered != Some(stream);
-        self.note_answer(stream);
+        let is_first_on_stream = self.answered_stream != Some(stream);
+        self.record_answer(stream);
         self.failures = 0;
         let until = now + heartbeat.max(Duration::from_millis(1)) * HEARTBEATS_MISSED_MAX;
-        self.state = State::Opening { stream, until, notice: until };
-        is_news
+        self.state = State::Opening { stream, until, report_at: until };
+        is_first_on_stream
     }
 
-    fn note_answer(&mut self, stream: StreamId) {
-        self.answered = Some(stream);
+    fn record_answer(&mut self, stream: StreamId) {
+        self.answered_stream = Some(stream);
         self.redirects = 0;
-        self.notice_due = None;
-        self.leader = Some(self.trying.clone());
+        self.report_due = None;
+        self.leader = Some(self.current_master.clone());
     }
 
-    fn target(&mut self, masters: &[String]) -> String {
+    fn choose_master(&mut self, masters: &[String]) -> String {
         let target = self.leader.clone().unwrap_or_else(|| {
             let master = masters.get(self.next_master % masters.len().max(1)).cloned().unwrap_or_default();
             self.next_master = self.next_master.wrapping_add(1);
             master
         });
-        self.trying.clone_from(&target);
+        self.current_master.clone_from(&target);
         target
     }
 
@@ -170,12 +170,12 @@ impl Link {
 
 impl Session {
     pub(crate) fn connect(&mut self) {
-        let master = self.link.target(&self.config.masters);
+        let master = self.link.choose_master(&self.config.masters);
         self.state.forget_parts();
         self.link.next_stream += 1;
         let stream = StreamId(self.link.next_stream);
-        let notice = self.link.notice_due.unwrap_or_default().max(self.now + NOTICE_DELAY);
-        self.link.state = State::Opening { stream, until: self.now + SUBSCRIBE_TIMEOUT, notice };
+        let report_at = self.link.report_due.unwrap_or_default().max(self.now + REPORT_DELAY);
+        self.link.state = State::Opening { stream, until: self.now + SUBSCRIBE_TIMEOUT, report_at };
         let resume = self.subscription.as_ref().filter(|subscription| subscription.resumable);
         let subscribe = Subscribe {
             framework: self.config.framework.clone(),
@@ -201,10 +201,10 @@ impl Session {
         match self.link.state {
             State::Waiting { .. } => self.connect(),
             State::Opening { until, .. } if until > self.now => {
-                self.report("the master has not answered the subscription yet");
+                self.report_disconnection("the master has not answered the subscription yet");
             }
-            State::Opening { .. } => self.lose_link("the master did not answer the subscription"),
-            State::Open { .. } => self.lose_link("no heartbeat from the master"),
+            State::Opening { .. } => self.reconnect_later("the master did not answer the subscription"),
+            State::Open { .. } => self.reconnect_later("no heartbeat from the master"),
             State::Idle | State::Stopped => {}
         }
     }
@@ -215,19 +215,19 @@ impl Session {
         }
         match end {
             StreamEnd::Refused(refusal) => self.on_subscription_refused(refusal),
-            StreamEnd::NotLeader(leader) => self.follow(leader),
+            StreamEnd::NotLeader(leader) => self.follow_leader(leader),
             StreamEnd::TooSlow => {
-                self.lose_resume();
-                self.lose_link("the master closed the stream because the scheduler read it too slowly");
+                self.disable_resume();
+                self.reconnect_later("the master closed the stream because the scheduler read it too slowly");
             }
-            StreamEnd::Broken(message) => self.lose_link(&message),
+            StreamEnd::Broken(message) => self.reconnect_later(&message),
         }
     }
 
     /// A stream takes long to open, for this reason.
     pub(crate) fn on_stream_delayed(&mut self, stream: StreamId, message: &str) {
         if self.link.stream() == Some(stream) && !self.link.is_open() {
-            self.report(message);
+            self.report_disconnection(message);
         }
     }
 
@@ -239,7 +239,7 @@ impl Session {
             let message = superseded(incarnation, incarnation);
             return self.stop(Outcome::Superseded { message, by: None });
         }
-        self.lose_link(message);
+        self.reconnect_later(message);
     }
 
     /// A subscription or a call was refused in a way that concerns the whole session.
@@ -255,8 +255,8 @@ impl Session {
             }
             Refusal::FrameworkRemoved(_) => self.stop(Outcome::Removed { message }),
             Refusal::StaleSession(_) => {
-                self.lose_resume();
-                self.lose_link(&message);
+                self.disable_resume();
+                self.reconnect_later(&message);
             }
             Refusal::Invalid { .. }
             | Refusal::WrongCluster { .. }
@@ -268,8 +268,8 @@ impl Session {
     }
 
     /// This master does not lead; goes where it points.
-    pub(crate) fn follow(&mut self, leader: Option<String>) {
-        let known = leader.is_some();
+    pub(crate) fn follow_leader(&mut self, leader: Option<String>) {
+        let is_leader_known = leader.is_some();
         let message = match &leader {
             Some(leader) => format!("the master does not lead; {leader} does"),
             None => "the master does not lead and knows of no leader".to_owned(),
@@ -277,45 +277,45 @@ impl Session {
         self.close_link(&message);
         self.link.leader = leader;
         self.link.redirects += 1;
-        if known && self.link.redirects <= REDIRECTS_MAX {
+        if is_leader_known && self.link.redirects <= REDIRECTS_MAX {
             self.connect();
         } else {
             self.link.leader = None;
-            self.wait(&message);
+            self.schedule_reconnect(&message);
         }
     }
 
     /// What is asked for next begins with a full snapshot.
-    pub(crate) fn lose_resume(&mut self) {
+    pub(crate) fn disable_resume(&mut self) {
         if let Some(subscription) = &mut self.subscription {
             subscription.resumable = false;
         }
     }
 
     /// Gives the stream up and opens another after a wait.
-    pub(crate) fn lose_link(&mut self, message: &str) {
+    pub(crate) fn reconnect_later(&mut self, message: &str) {
         // The leader is asked again once: more often only the connection broke than the leader died.
         if !self.link.is_open() {
             self.link.leader = None;
         }
         self.close_link(message);
-        self.wait(message);
+        self.schedule_reconnect(message);
     }
 
     /// Tells the scheduler why there is no subscription: at once, and then at intervals.
-    fn report(&mut self, message: &str) {
+    fn report_disconnection(&mut self, message: &str) {
         message.clone_into(&mut self.link.last_error);
-        let next = self.now + NOTICE_INTERVAL;
-        self.link.notice_due = Some(next);
-        if let State::Opening { notice, .. } = &mut self.link.state {
-            *notice = next;
+        let next = self.now + REPORT_INTERVAL;
+        self.link.report_due = Some(next);
+        if let State::Opening { report_at, .. } = &mut self.link.state {
+            *report_at = next;
         }
         self.deliver(SchedulerEvent::Disconnected { message: message.to_owned() });
     }
 
-    fn wait(&mut self, message: &str) {
-        if self.link.notice_due.is_none_or(|due| due <= self.now) {
-            self.report(message);
+    fn schedule_reconnect(&mut self, message: &str) {
+        if self.link.report_due.is_none_or(|due| due <= self.now) {
+            self.report_disconnection(message);
         }
         let wait = self.link.backoff(self.jitter_permille);
         self.link.state = State::Waiting { until: self.now + wait };
@@ -329,7 +329,7 @@ impl Session {
         }
         self.link.state = State::Idle;
         if was_open {
-            self.report(message);
+            self.report_disconnection(message);
         }
     }
 }

@@ -97,7 +97,7 @@ impl Outgoing {
             Self::Ask { question, .. } => question.to_call(),
             Self::Teardown => Call::Teardown,
             Self::Acknowledge(acknowledgements) => Call::Acknowledge(acknowledgements.clone()),
-            Self::Reconcile(asked) => asked.call(),
+            Self::Reconcile(queries) => queries.call(),
             Self::WriteState { version, changes } => Call::WriteState { version: *version, changes: changes.clone() },
             Self::KeepAlive => Call::KeepAlive,
         }

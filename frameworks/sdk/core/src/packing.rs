@@ -37,8 +37,8 @@ impl Packing {
         }
         let mut left = self.left.clone();
         let mut taken = Resources::default();
-        let (particular, plain): (Vec<_>, Vec<_>) = needed.iter().partition(|resource| is_particular(&resource.kind));
-        for resource in particular.into_iter().chain(plain) {
+        let (exact, plain): (Vec<_>, Vec<_>) = needed.iter().partition(|resource| needs_exact_match(&resource.kind));
+        for resource in exact.into_iter().chain(plain) {
             take_from_reservations(&mut left, &mut taken, resource)?;
         }
         self.left = left;
@@ -48,8 +48,8 @@ impl Packing {
     /// Takes one port, reserved or not. Returns its number and the resources to add to the task.
     pub fn take_port(&mut self) -> Option<(u16, Resources)> {
         let port = self.left.ports().numbers().next()?;
-        let one = Resource { kind: Kind::plain(ResourceName::Ports), value: Value::Ranges(Ranges::single(port)) };
-        let taken = self.take(&Resources::from_iter([one]))?;
+        let resource = Resource { kind: Kind::plain(ResourceName::Ports), value: Value::Ranges(Ranges::single(port)) };
+        let taken = self.take(&Resources::from_iter([resource]))?;
         Some((u16::try_from(port).ok()?, taken))
     }
 
@@ -61,27 +61,27 @@ impl Packing {
 }
 
 /// Whether no other resource can stand in for this one.
-fn is_particular(kind: &Kind) -> bool {
+fn needs_exact_match(kind: &Kind) -> bool {
     kind.volume.is_some() || kind.reservation.as_ref().is_some_and(|reservation| reservation.id.is_some())
 }
 
 /// Takes a resource from whatever reservations have it.
 fn take_from_reservations(left: &mut Resources, taken: &mut Resources, needed: &Resource) -> Option<()> {
     let mut missing = needed.value.clone();
-    let serves = |kind: &Kind| match is_particular(&needed.kind) {
+    let is_usable = |kind: &Kind| match needs_exact_match(&needed.kind) {
         true => *kind == needed.kind,
         false => kind.name == needed.kind.name && !kind.revocable && kind.volume.is_none(),
     };
-    let candidates: Vec<Resource> = left.iter().filter(|resource| serves(&resource.kind)).cloned().collect();
+    let candidates: Vec<Resource> = left.iter().filter(|resource| is_usable(&resource.kind)).cloned().collect();
     for candidate in candidates {
         let part = match (&candidate.value, &mut missing) {
-            (Value::Scalar(has), Value::Scalar(wanted)) => {
-                let part = (*has).min(*wanted);
+            (Value::Scalar(available), Value::Scalar(wanted)) => {
+                let part = (*available).min(*wanted);
                 *wanted = wanted.saturating_sub(part);
                 Value::Scalar(part)
             }
-            (Value::Ranges(has), Value::Ranges(wanted)) => {
-                let rest = wanted.difference(has);
+            (Value::Ranges(available), Value::Ranges(wanted)) => {
+                let rest = wanted.difference(available);
                 let part = wanted.difference(&rest);
                 *wanted = rest;
                 Value::Ranges(part)
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn as_many_tasks_as_fit() {
+    fn tasks_are_taken_until_the_offer_is_full() {
         let mut packing = Packing::new(&offer("cpus:1;mem:100"));
         let task = "cpus:0.3;mem:10".parse().unwrap();
         assert_eq!(std::iter::from_fn(|| packing.take(&task)).count(), 3);

@@ -49,7 +49,7 @@ pub struct Score(u64, [u64; 3]);
 #[derive(Debug, Clone)]
 pub struct Ranking {
     strategy: Strategy,
-    draws: Draws,
+    generator: Generator,
     /// For `Random`: the score of the candidate that got the last task.
     reached: u64,
     scores: BTreeMap<usize, Score>,
@@ -73,8 +73,9 @@ impl Strategy {
     /// Returns the key of the best candidate, or of the first among equals. Only `Random` uses the seed. Give each call
     /// another one; a counter is enough.
     pub fn choose<K>(self, candidates: impl IntoIterator<Item = (K, Candidate)>, seed: u64) -> Option<K> {
-        let mut draws = Draws::new(seed);
-        let scored = candidates.into_iter().map(|(key, candidate)| (self.score(candidate, || draws.interval()), key));
+        let mut generator = Generator::new(seed);
+        let scored =
+            candidates.into_iter().map(|(key, candidate)| (self.score(candidate, || generator.interval()), key));
         scored.min_by_key(|(score, _)| *score).map(|(_, key)| key)
     }
 
@@ -142,7 +143,7 @@ impl Ranking {
     /// An empty ranking. Only [`Strategy::Random`] uses the seed.
     #[must_use]
     pub fn new(strategy: Strategy, seed: u64) -> Self {
-        Self { strategy, draws: Draws::new(seed), reached: 0, scores: BTreeMap::new(), order: BTreeSet::new() }
+        Self { strategy, generator: Generator::new(seed), reached: 0, scores: BTreeMap::new(), order: BTreeSet::new() }
     }
 
     /// Adds a candidate, or updates one that got a task.
@@ -153,7 +154,7 @@ impl Ranking {
         }
         // Each candidate's next turn comes after an exponentially distributed interval. Such intervals have no memory,
         // so every choice is uniform although the other candidates keep their scores.
-        let score = self.strategy.score(candidate, || self.reached.saturating_add(self.draws.interval()));
+        let score = self.strategy.score(candidate, || self.reached.saturating_add(self.generator.interval()));
         self.scores.insert(number, score);
         self.order.insert((score, number));
     }
@@ -185,9 +186,9 @@ impl Ranking {
 
 /// Pseudo-random numbers that follow from a seed (`SplitMix64`).
 #[derive(Debug, Clone)]
-struct Draws(u64);
+struct Generator(u64);
 
-impl Draws {
+impl Generator {
     fn new(seed: u64) -> Self {
         Self(Self(seed).number())
     }

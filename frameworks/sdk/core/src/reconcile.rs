@@ -26,7 +26,7 @@ const UNREACHABLE_RETRY: Duration = Duration::from_secs(30);
 pub(crate) struct PendingQueries {
     by_task: BTreeMap<TaskId, PendingQuery>,
     by_time: BTreeSet<(Monotonic, TaskId)>,
-    everything: Option<AllTasks>,
+    all_tasks: Option<AllTasks>,
 }
 
 /// A question about all tasks, of which one answer holds as many as fit into a message.
@@ -35,7 +35,7 @@ pub(crate) struct AllTasks {
     /// Those after this one; none: from the first.
     after: Option<TaskId>,
     /// Whether the scheduler asked, and so wants the answers even if they are no news.
-    wanted: bool,
+    is_requested: bool,
 }
 
 #[derive(Debug)]
@@ -43,7 +43,7 @@ struct PendingQuery {
     agent: Option<AgentId>,
     due: Monotonic,
     /// Whether the scheduler asked, and so wants the answer even if it is no news.
-    wanted: bool,
+    is_requested: bool,
 }
 
 /// Questions under way.
@@ -57,7 +57,7 @@ pub(crate) enum SentQueries {
 #[derive(Debug, Clone)]
 pub(crate) struct SentQuery {
     agent: Option<AgentId>,
-    wanted: bool,
+    is_requested: bool,
     /// The task's version when the question left; none: it was not known.
     version: Option<u64>,
 }
@@ -68,7 +68,7 @@ impl SentQueries {
             Self::AllTasks(AllTasks { after, .. }) => Call::Reconcile { queries: Vec::new(), after: after.clone() },
             Self::Tasks(tasks) => {
                 let query =
-                    |(task, asked): (&TaskId, &SentQuery)| Query { task: task.clone(), agent: asked.agent.clone() };
+                    |(task, sent): (&TaskId, &SentQuery)| Query { task: task.clone(), agent: sent.agent.clone() };
                 Call::Reconcile { queries: tasks.iter().map(query).collect(), after: None }
             }
         }
@@ -76,37 +76,39 @@ impl SentQueries {
 }
 
 impl PendingQueries {
-    pub(crate) fn ask_all(&mut self, after: Option<TaskId>, wanted: bool) {
-        self.ask_on(AllTasks { after, wanted });
+    pub(crate) fn ask_all(&mut self, after: Option<TaskId>, is_requested: bool) {
+        self.merge_all_tasks(AllTasks { after, is_requested });
     }
 
     /// Two such questions become one, which starts where the earlier does.
-    fn ask_on(&mut self, everything: AllTasks) {
-        let AllTasks { after, wanted } = everything;
-        self.everything = Some(match self.everything.take() {
-            Some(waiting) => AllTasks { after: after.min(waiting.after), wanted: wanted || waiting.wanted },
-            None => AllTasks { after, wanted },
+    fn merge_all_tasks(&mut self, all_tasks: AllTasks) {
+        let AllTasks { after, is_requested } = all_tasks;
+        self.all_tasks = Some(match self.all_tasks.take() {
+            Some(waiting) => {
+                AllTasks { after: after.min(waiting.after), is_requested: is_requested || waiting.is_requested }
+            }
+            None => AllTasks { after, is_requested },
         });
     }
 
     /// Asks about a task, at the earlier of this time and one set before.
-    pub(crate) fn ask(&mut self, task: TaskId, agent: Option<AgentId>, due: Monotonic, wanted: bool) {
-        let query = self.by_task.entry(task.clone()).or_insert(PendingQuery { agent: None, due, wanted: false });
+    pub(crate) fn ask(&mut self, task: TaskId, agent: Option<AgentId>, due: Monotonic, is_requested: bool) {
+        let query = self.by_task.entry(task.clone()).or_insert(PendingQuery { agent: None, due, is_requested: false });
         self.by_time.remove(&(query.due, task.clone()));
         query.due = query.due.min(due);
-        query.wanted |= wanted;
+        query.is_requested |= is_requested;
         if agent.is_some() {
             query.agent = agent;
         }
         self.by_time.insert((query.due, task));
     }
 
-    pub(crate) fn again(&mut self, asked: SentQueries, due: Monotonic) {
-        match asked {
-            SentQueries::AllTasks(everything) => self.ask_on(everything),
+    pub(crate) fn retry(&mut self, sent: SentQueries, due: Monotonic) {
+        match sent {
+            SentQueries::AllTasks(all_tasks) => self.merge_all_tasks(all_tasks),
             SentQueries::Tasks(tasks) => {
-                for (task, asked) in tasks {
-                    self.ask(task, asked.agent, due, asked.wanted);
+                for (task, sent) in tasks {
+                    self.ask(task, sent.agent, due, sent.is_requested);
                 }
             }
         }
@@ -118,72 +120,72 @@ impl PendingQueries {
 
     /// The next questions that are due.
     pub(crate) fn take(&mut self, now: Monotonic, max: usize, tasks: &Tasks) -> Option<SentQueries> {
-        if let Some(everything) = self.everything.take() {
-            return Some(SentQueries::AllTasks(everything));
+        if let Some(all_tasks) = self.all_tasks.take() {
+            return Some(SentQueries::AllTasks(all_tasks));
         }
         let mut taken = BTreeMap::new();
         while taken.len() < max && self.by_time.first().is_some_and(|(due, _)| *due <= now) {
             let Some((_, task)) = self.by_time.pop_first() else { break };
-            let Some(PendingQuery { agent, wanted, .. }) = self.by_task.remove(&task) else { continue };
+            let Some(PendingQuery { agent, is_requested, .. }) = self.by_task.remove(&task) else { continue };
             let version = tasks.get(&task).map(|task| task.version);
-            taken.insert(task, SentQuery { agent, wanted, version });
+            taken.insert(task, SentQuery { agent, is_requested, version });
         }
         (!taken.is_empty()).then_some(SentQueries::Tasks(taken))
     }
 }
 
 impl Session {
-    pub(crate) fn ask_about_tasks(&mut self) {
-        for (task, agent) in self.tasks.to_be_asked_about() {
+    pub(crate) fn reconcile_known_tasks(&mut self) {
+        for (task, agent) in self.tasks.to_be_reconciled() {
             self.await_answer(&task);
             self.queries.ask(task, agent, self.now, false);
         }
     }
 
-    pub(crate) fn on_answers(&mut self, asked: SentQueries, answers: Vec<Answer>, more: bool, incomplete: bool) {
-        match asked {
-            SentQueries::AllTasks(everything) => self.on_answers_about_all(everything, answers, more, incomplete),
+    pub(crate) fn on_answers(&mut self, sent: SentQueries, answers: Vec<Answer>, more: bool, incomplete: bool) {
+        match sent {
+            SentQueries::AllTasks(all_tasks) => self.on_answers_about_all(all_tasks, answers, more, incomplete),
             SentQueries::Tasks(tasks) => self.on_answers_about_tasks(tasks, answers, more),
         }
     }
 
-    fn on_answers_about_all(&mut self, asked: AllTasks, answers: Vec<Answer>, more: bool, incomplete: bool) {
-        let wanted = asked.wanted;
+    fn on_answers_about_all(&mut self, sent: AllTasks, answers: Vec<Answer>, more: bool, incomplete: bool) {
+        let is_requested = sent.is_requested;
         let last = answers.last().map(|answer| answer.task().clone());
-        self.note_page(last.clone().or_else(|| asked.after.clone()), more, incomplete);
-        if more && last > asked.after {
-            self.queries.ask_on(AllTasks { after: last, wanted });
+        self.record_page(last.clone().or_else(|| sent.after.clone()), more, incomplete);
+        if more && last > sent.after {
+            self.queries.merge_all_tasks(AllTasks { after: last, is_requested });
         }
         for answer in answers {
-            self.on_answer(answer, wanted, None);
+            self.on_answer(answer, is_requested, None);
         }
     }
 
-    fn on_answers_about_tasks(&mut self, mut asked: BTreeMap<TaskId, SentQuery>, answers: Vec<Answer>, more: bool) {
+    fn on_answers_about_tasks(&mut self, mut sent: BTreeMap<TaskId, SentQuery>, answers: Vec<Answer>, more: bool) {
         // Where answers were left out for want of room, those that came made room.
         let pause = if more && !answers.is_empty() { Duration::ZERO } else { UNANSWERED_RETRY };
         for answer in answers {
-            let Some(SentQuery { agent, wanted, version }) = asked.remove(answer.task()) else { continue };
+            let Some(SentQuery { agent, is_requested, version }) = sent.remove(answer.task()) else { continue };
             match answer {
                 // Without the agent, the master could only answer after all other agents have returned too.
                 Answer::Recovering { task, retry_after } if agent.is_some() => {
                     self.warn_of_long_wait(&task, agent.as_ref());
-                    self.queries.ask(task, agent, self.now + retry_after, wanted);
+                    self.queries.ask(task, agent, self.now + retry_after, is_requested);
                 }
-                answer => self.on_answer(answer, wanted, Some(version)),
+                answer => self.on_answer(answer, is_requested, Some(version)),
             }
         }
-        self.queries.again(SentQueries::Tasks(asked), self.now + pause);
+        self.queries.retry(SentQueries::Tasks(sent), self.now + pause);
     }
 
     /// Takes the answer about one task. `asked_at` is the task's version when it was asked about, where that is known.
-    pub(crate) fn on_answer(&mut self, answer: Answer, wanted: bool, asked_at: Option<Option<u64>>) {
+    pub(crate) fn on_answer(&mut self, answer: Answer, is_requested: bool, version_when_sent: Option<Option<u64>>) {
         let status = match answer {
             Answer::Status(status) => status,
             Answer::Recovering { task, retry_after } => {
                 let agent = self.tasks.agent_of(&task);
                 self.warn_of_long_wait(&task, agent.as_ref());
-                return self.queries.ask(task, agent, self.now + retry_after, wanted);
+                return self.queries.ask(task, agent, self.now + retry_after, is_requested);
             }
         };
         self.note_answer(&status.task);
@@ -192,9 +194,9 @@ impl Session {
             self.queries.ask(status.task.clone(), status.agent.clone(), self.now + UNREACHABLE_RETRY, false);
         }
         let Some(task) = self.tasks.get(&status.task) else { return self.deliver_answer(status) };
-        if asked_at.is_some_and(|version| version != Some(task.version)) && !task.is_over() {
+        if version_when_sent.is_some_and(|version| version != Some(task.version)) && !task.has_ended() {
             // A report came in between; the answer may be older than it.
-            if wanted {
+            if is_requested {
                 self.queries.ask(status.task, status.agent, self.now, true);
             }
             return;
@@ -203,17 +205,19 @@ impl Session {
             Phase::Unresolved if is_absent(status.state) => self.on_never_launched(&status),
             // The question overtook the launch.
             Phase::Launching if is_absent(status.state) => {
-                self.queries.ask(status.task, status.agent, self.now + UNANSWERED_RETRY, wanted);
+                self.queries.ask(status.task, status.agent, self.now + UNANSWERED_RETRY, is_requested);
             }
             Phase::Launching | Phase::Unresolved | Phase::Accepted => self.deliver_answer(status),
             Phase::Reported { state, .. } if state.is_terminal() => {
-                if wanted && status.state == state {
+                if is_requested && status.state == state {
                     self.deliver_updates(vec![status]);
                 }
             }
             Phase::Reported { state, healthy } => {
-                let same = state == status.state && healthy == status.healthy;
-                if wanted || (!same && (state.may_become(status.state) || status.state == TaskState::Unknown)) {
+                let is_unchanged = state == status.state && healthy == status.healthy;
+                if is_requested
+                    || (!is_unchanged && (state.may_become(status.state) || status.state == TaskState::Unknown))
+                {
                     self.deliver_answer(status);
                 } else {
                     self.kill_if_wanted(&status);
@@ -226,7 +230,7 @@ impl Session {
         if status.state == TaskState::Unknown {
             self.tasks.forget(&status.task);
         } else {
-            self.tasks.note(&status);
+            self.tasks.record_status(&status);
             self.kill_if_wanted(&status);
         }
         self.deliver_updates(vec![status]);

@@ -33,8 +33,8 @@ impl Session {
         }
     }
 
-    pub(crate) fn ask_about_all(&mut self, wanted: bool) {
-        self.queries.ask_all(None, wanted);
+    pub(crate) fn reconcile_all_tasks(&mut self, is_requested: bool) {
+        self.queries.ask_all(None, is_requested);
         if let Some(awaited) = &mut self.awaited {
             awaited.list = TaskList::Asked;
         }
@@ -53,7 +53,7 @@ impl Session {
     }
 
     /// A page of the list of all tasks has arrived. `last` is the last task of the list so far.
-    pub(crate) fn note_page(&mut self, last: Option<TaskId>, more: bool, incomplete: bool) {
+    pub(crate) fn record_page(&mut self, last: Option<TaskId>, more: bool, incomplete: bool) {
         let Some(awaited) = &mut self.awaited else { return };
         match awaited.list {
             TaskList::Complete => {}
@@ -61,7 +61,7 @@ impl Session {
                 let poll = (!more).then_some((self.now + POLL_INTERVAL, last));
                 awaited.list = TaskList::Incomplete { poll };
             }
-            TaskList::Incomplete { .. } => self.ask_about_all(false),
+            TaskList::Incomplete { .. } => self.reconcile_all_tasks(false),
             TaskList::Asked if more => {}
             TaskList::Asked => awaited.list = TaskList::Complete,
         }

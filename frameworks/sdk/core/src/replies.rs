@@ -12,16 +12,16 @@ impl Session {
     pub(crate) fn on_call_ended(&mut self, call: CallId, end: CallEnd) {
         // A call whose fate was settled otherwise, such as by the end of its epoch, is no longer known.
         let Some(InFlight { call, session }) = self.calls.take(call) else { return };
-        let current = self.subscription.as_ref().is_some_and(|subscription| subscription.session == session);
+        let is_current = self.subscription.as_ref().is_some_and(|subscription| subscription.session == session);
         match end {
             CallEnd::Reply(reply) => {
-                self.calls.settle();
+                self.calls.reset_losses();
                 self.on_reply(call, reply);
             }
             CallEnd::Refused(Refusal::StaleSession(id)) => {
-                self.again(call, "the session was replaced");
+                self.retry(call, "the session was replaced");
                 // A teardown ends the session and may overtake calls that nothing has to wait for; its own answer counts.
-                if current && !self.calls.tears_down() {
+                if is_current && !self.calls.is_tearing_down() {
                     self.on_subscription_refused(Refusal::StaleSession(id));
                 }
             }
@@ -30,39 +30,39 @@ impl Session {
             }
             CallEnd::Refused(refusal) => self.on_refused(call, refusal),
             CallEnd::NotLeader(leader) => {
-                self.again(call, "the master does not lead");
-                if current && self.link.is_open() {
-                    self.follow(leader);
+                self.retry(call, "the master does not lead");
+                if is_current && self.link.is_open() {
+                    self.follow_leader(leader);
                 }
             }
             CallEnd::Lost(message) => {
-                self.calls.hold(self.now, self.jitter_permille);
-                self.again(call, &message);
+                self.calls.pause_after_loss(self.now, self.jitter_permille);
+                self.retry(call, &message);
             }
         }
     }
 
     /// The master of an earlier session may never answer, and later calls would wait for it.
     pub(crate) fn repeat_old_calls(&mut self) {
-        while let Some(call) = self.calls.take_latest() {
+        while let Some(call) = self.calls.take_newest_in_flight() {
             // Each new session gets the latest demands first.
             if !matches!(call, Outgoing::SetDemands(_)) {
-                self.again(call, "the session was replaced");
+                self.retry(call, "the session was replaced");
             }
         }
     }
 
     /// Sends a call again that was not answered, unless that could do harm.
-    fn again(&mut self, call: Outgoing, message: &str) {
+    fn retry(&mut self, call: Outgoing, message: &str) {
         match call {
-            Outgoing::Ask { ticket, question } if !question.is_repeated() => {
+            Outgoing::Ask { ticket, question } if !question.is_safe_to_retry() => {
                 let result = Err(Unanswered::Lost(message.to_owned()));
                 self.out.push(Effect::Answer { ticket, result });
             }
             // These leave again by themselves.
             Outgoing::WriteState { .. } | Outgoing::KeepAlive => {}
-            Outgoing::Acknowledge(batch) => self.acknowledgements.again(batch),
-            Outgoing::Reconcile(asked) => self.queries.again(asked, self.now),
+            Outgoing::Acknowledge(batch) => self.acknowledgements.retry(batch),
+            Outgoing::Reconcile(queries) => self.queries.retry(queries, self.now),
             call @ (Outgoing::Accept { .. }
             | Outgoing::Decline { .. }
             | Outgoing::Kill { .. }
@@ -82,10 +82,10 @@ impl Session {
             (Outgoing::Kill { tasks, .. }, Reply::Answers { answers, more, .. }) => {
                 self.on_unknown_tasks(tasks, answers, more)
             }
-            (Outgoing::Reconcile(asked), Reply::Answers { answers, more, incomplete }) => {
-                self.on_answers(asked, answers, more, incomplete)
+            (Outgoing::Reconcile(queries), Reply::Answers { answers, more, incomplete }) => {
+                self.on_answers(queries, answers, more, incomplete)
             }
-            (Outgoing::Reconcile(asked), _) => self.queries.again(asked, self.now),
+            (Outgoing::Reconcile(queries), _) => self.queries.retry(queries, self.now),
             (Outgoing::Ask { ticket, .. }, reply) => {
                 self.out.push(Effect::Answer { ticket, result: Ok(reply) });
             }

@@ -29,7 +29,7 @@ pub(crate) struct Task {
     pub(crate) phase: Phase,
     agent: Option<AgentId>,
     /// Numbers of the last updates delivered: the agent's, the master's.
-    seen: [u64; 2],
+    delivered: [u64; 2],
     /// Numbers of the last updates that the scheduler is done with.
     handled: [u64; 2],
     /// Counts the reports delivered: whoever asked before one of them has an old answer.
@@ -56,7 +56,7 @@ pub(crate) enum Admission {
 pub(crate) struct Tasks {
     by_id: BTreeMap<TaskId, Task>,
     /// Those that are over, the oldest first.
-    over: VecDeque<TaskId>,
+    ended: VecDeque<TaskId>,
     /// Those wanted killed before anything was heard of them: an earlier scheduler's, on agents that are away.
     pending_kills: BTreeMap<TaskId, KillPolicy>,
     max: usize,
@@ -64,26 +64,26 @@ pub(crate) struct Tasks {
 
 impl Task {
     fn new(phase: Phase, agent: Option<AgentId>) -> Self {
-        Self { phase, agent, seen: [0; 2], handled: [0; 2], version: 0, kill: None }
+        Self { phase, agent, delivered: [0; 2], handled: [0; 2], version: 0, kill: None }
     }
 
-    pub(crate) fn is_over(&self) -> bool {
+    pub(crate) fn has_ended(&self) -> bool {
         matches!(self.phase, Phase::Reported { state, .. } if state.is_terminal())
     }
 }
 
 /// Which of the two ranges of numbers this belongs to.
-fn range(sequence: u64) -> usize {
+fn sequence_range(sequence: u64) -> usize {
     usize::from(sequence >= MASTER_SEQUENCES)
 }
 
 impl Tasks {
     pub(crate) fn new(max: usize) -> Self {
-        Self { by_id: BTreeMap::new(), over: VecDeque::new(), pending_kills: BTreeMap::new(), max }
+        Self { by_id: BTreeMap::new(), ended: VecDeque::new(), pending_kills: BTreeMap::new(), max }
     }
 
     pub(crate) fn counts(&self) -> (usize, usize) {
-        (self.by_id.len(), self.by_id.len() - self.over.len())
+        (self.by_id.len(), self.by_id.len() - self.ended.len())
     }
 
     pub(crate) fn contains(&self, task: &TaskId) -> bool {
@@ -95,7 +95,7 @@ impl Tasks {
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        self.by_id.len() - self.over.len() >= self.max
+        self.by_id.len() - self.ended.len() >= self.max
     }
 
     pub(crate) fn agent_of(&self, task: &TaskId) -> Option<AgentId> {
@@ -107,7 +107,7 @@ impl Tasks {
     }
 
     /// The launch was accepted. Says how the task is to be killed if it is, now that this can be asked for.
-    pub(crate) fn accepted(&mut self, task: &TaskId) -> Option<KillPolicy> {
+    pub(crate) fn mark_accepted(&mut self, task: &TaskId) -> Option<KillPolicy> {
         let task = self.by_id.get_mut(task)?;
         if !matches!(task.phase, Phase::Launching | Phase::Unresolved) {
             return None;
@@ -128,7 +128,7 @@ impl Tasks {
     }
 
     /// Nobody knows whether it was launched; false if reports say so.
-    pub(crate) fn unresolved(&mut self, task: &TaskId) -> bool {
+    pub(crate) fn mark_unresolved(&mut self, task: &TaskId) -> bool {
         let Some(task) = self.by_id.get_mut(task) else { return false };
         let unknown = matches!(task.phase, Phase::Launching | Phase::Unresolved);
         if unknown {
@@ -147,7 +147,7 @@ impl Tasks {
             }
             return true;
         };
-        if task.is_over() {
+        if task.has_ended() {
             return false;
         }
         task.kill = Some(task.kill.unwrap_or_default().and(policy));
@@ -156,23 +156,23 @@ impl Tasks {
 
     /// Those that the scheduler wants killed and that are not over.
     pub(crate) fn to_be_killed(&self) -> Vec<(TaskId, KillPolicy)> {
-        let wanted = |(id, task): (&TaskId, &Task)| {
+        let with_policy = |(id, task): (&TaskId, &Task)| {
             let launched = matches!(task.phase, Phase::Accepted | Phase::Reported { .. });
-            task.kill.filter(|_| launched && !task.is_over()).map(|policy| (id.clone(), policy))
+            task.kill.filter(|_| launched && !task.has_ended()).map(|policy| (id.clone(), policy))
         };
         let pending_kills = self.pending_kills.iter().map(|(id, policy)| (id.clone(), *policy));
-        self.by_id.iter().filter_map(wanted).chain(pending_kills).collect()
+        self.by_id.iter().filter_map(with_policy).chain(pending_kills).collect()
     }
 
     pub(crate) fn kill_wanted(&self, task: &TaskId) -> Option<KillPolicy> {
-        self.by_id.get(task).filter(|task| !task.is_over())?.kill
+        self.by_id.get(task).filter(|task| !task.has_ended())?.kill
     }
 
     /// Those that were launched, or may have been, and are not over.
-    pub(crate) fn to_be_asked_about(&self) -> Vec<(TaskId, Option<AgentId>)> {
-        let wanted = |task: &Task| !task.is_over() && task.phase != Phase::Launching;
-        let asked = self.by_id.iter().filter(|(_, task)| wanted(task));
-        asked.map(|(id, task)| (id.clone(), task.agent.clone())).collect()
+    pub(crate) fn to_be_reconciled(&self) -> Vec<(TaskId, Option<AgentId>)> {
+        let needs_reconciliation = |task: &Task| !task.has_ended() && task.phase != Phase::Launching;
+        let tasks = self.by_id.iter().filter(|(_, task)| needs_reconciliation(task));
+        tasks.map(|(id, task)| (id.clone(), task.agent.clone())).collect()
     }
 
     /// Whether the scheduler wanted a task killed of which nothing was heard yet.
@@ -193,49 +193,49 @@ impl Tasks {
     /// Whether an update is news; if so, it is noted. `is_explicit`: the scheduler acknowledges updates itself.
     pub(crate) fn admit(&mut self, status: &TaskStatus, is_explicit: bool) -> Admission {
         let task = self.entry(&status.task);
-        let index = range(status.sequence);
+        let index = sequence_range(status.sequence);
         if status.sequence > 0 {
             if status.sequence <= task.handled[index] {
                 return Admission::Acknowledge(task.handled[index]);
             }
-            if status.sequence <= task.seen[index] {
+            if status.sequence <= task.delivered[index] {
                 return Admission::Drop;
             }
-            task.seen[index] = status.sequence;
+            task.delivered[index] = status.sequence;
             // An answer to a reconciliation may overtake the last update. The scheduler may not have stored that end
             // yet, and the agent forgets the task once the update is acknowledged.
             let repeats_end = matches!(task.phase, Phase::Reported { state, .. } if state == status.state);
-            if task.is_over() && !(is_explicit && repeats_end) {
+            if task.has_ended() && !(is_explicit && repeats_end) {
                 return Admission::AfterEnd;
             }
         }
-        self.note(status);
+        self.record_status(status);
         Admission::Deliver
     }
 
     /// Notes a report that is delivered.
-    pub(crate) fn note(&mut self, status: &TaskStatus) {
+    pub(crate) fn record_status(&mut self, status: &TaskStatus) {
         let task = self.entry(&status.task);
-        let was_over = task.is_over();
+        let had_ended = task.has_ended();
         task.phase = Phase::Reported { state: status.state, healthy: status.healthy };
         task.version += 1;
         if status.agent.is_some() {
             task.agent.clone_from(&status.agent);
         }
-        if task.is_over() && !was_over {
-            self.over.push_back(status.task.clone());
+        if task.has_ended() && !had_ended {
+            self.ended.push_back(status.task.clone());
         }
-        if self.over.len() > ENDED_TASKS_MAX
-            && let Some(oldest) = self.over.pop_front()
+        if self.ended.len() > ENDED_TASKS_MAX
+            && let Some(oldest) = self.ended.pop_front()
         {
             self.by_id.remove(&oldest);
         }
     }
 
     /// The scheduler is done with an update.
-    pub(crate) fn handled(&mut self, task: &TaskId, sequence: u64) {
+    pub(crate) fn mark_handled(&mut self, task: &TaskId, sequence: u64) {
         if let Some(task) = self.by_id.get_mut(task) {
-            let index = range(sequence);
+            let index = sequence_range(sequence);
             task.handled[index] = task.handled[index].max(sequence);
         }
     }
@@ -243,7 +243,7 @@ impl Tasks {
     /// There is no such task.
     pub(crate) fn forget(&mut self, task: &TaskId) {
         self.pending_kills.remove(task);
-        if self.by_id.get(task).is_some_and(|task| !task.is_over()) {
+        if self.by_id.get(task).is_some_and(|task| !task.has_ended()) {
             self.by_id.remove(task);
         }
     }

@@ -34,7 +34,7 @@ struct World {
     sessions: u64,
     calls: VecDeque<(CallId, SessionId, Call)>,
     delivered: VecDeque<SchedulerEvent>,
-    kept: Option<FrameworkId>,
+    stored_id: Option<FrameworkId>,
     forgotten: bool,
     warnings: Vec<String>,
     end: Option<Outcome>,
@@ -85,7 +85,7 @@ impl World {
             sessions: 0,
             calls: VecDeque::new(),
             delivered: VecDeque::new(),
-            kept: None,
+            stored_id: None,
             forgotten: false,
             warnings: Vec::new(),
             end: None,
@@ -117,9 +117,9 @@ impl World {
                     }
                 }
                 Effect::Call { call, session, body } => self.calls.push_back((call, session, body)),
-                Effect::Deliver(notice) => self.delivered.push_back(notice),
+                Effect::Deliver(event) => self.delivered.push_back(event),
                 Effect::Answer { .. } => {}
-                Effect::Keep { framework, .. } => self.kept = Some(framework),
+                Effect::Keep { framework, .. } => self.stored_id = Some(framework),
                 Effect::Warn(warning) => self.warnings.push(warning),
                 Effect::Forget => self.forgotten = true,
                 Effect::Stop(outcome) => self.end = Some(outcome),
@@ -132,7 +132,7 @@ impl World {
         self.handle(Input::Handled);
     }
 
-    fn pass(&mut self, time: Duration) {
+    fn advance(&mut self, time: Duration) {
         self.now += time;
         self.handle(Input::Tick);
         // A deadline that a tick does not move would have a shell tick for ever.
@@ -146,7 +146,7 @@ impl World {
             if self.stream.is_some() {
                 return;
             }
-            self.pass(Duration::from_secs(1));
+            self.advance(Duration::from_secs(1));
         }
         panic!("no stream was opened");
     }
@@ -233,7 +233,7 @@ impl World {
     fn states(&mut self) -> Vec<(String, TaskState)> {
         self.delivered
             .drain(..)
-            .map(|notice| match notice {
+            .map(|event| match event {
                 SchedulerEvent::Update(status) => status,
                 other => panic!("{other:?}"),
             })
@@ -244,7 +244,7 @@ impl World {
     /// The next acknowledgements, for which it may have to wait.
     fn acknowledged(&mut self) -> Vec<(String, u64)> {
         if self.calls.is_empty() {
-            self.pass(Duration::from_millis(10));
+            self.advance(Duration::from_millis(10));
         }
         let (call, body) = self.call();
         let Call::Acknowledge(list) = body else { panic!("{body:?}") };
@@ -303,7 +303,7 @@ fn accept(offer: &str, tasks: &[&str]) -> UserCall {
     UserCall::Accept { acceptances: vec![acceptance(offer, tasks)], all_or_nothing: false }
 }
 
-fn verdicts(of: &[(&str, Option<RejectionKind>)]) -> Reply {
+fn verdicts(results: &[(&str, Option<RejectionKind>)]) -> Reply {
     let verdict = |(task, kind): &(&str, Option<RejectionKind>)| TaskVerdict {
         task: id(task),
         result: match kind {
@@ -311,7 +311,7 @@ fn verdicts(of: &[(&str, Option<RejectionKind>)]) -> Reply {
             Some(kind) => Err(Rejection { kind: *kind, field: String::new(), message: String::new(), free: None }),
         },
     };
-    Reply::Verdicts(of.iter().map(verdict).collect())
+    Reply::Verdicts(results.iter().map(verdict).collect())
 }
 
 fn status(task: &str, state: TaskState, sequence: u64) -> TaskStatus {
@@ -321,8 +321,8 @@ fn status(task: &str, state: TaskState, sequence: u64) -> TaskStatus {
     status
 }
 
-fn answers(of: &[(&str, TaskState)]) -> Reply {
-    let answers = of.iter().map(|(task, state)| Answer::Status(status(task, *state, 0))).collect();
+fn answers(results: &[(&str, TaskState)]) -> Reply {
+    let answers = results.iter().map(|(task, state)| Answer::Status(status(task, *state, 0))).collect();
     Reply::Answers { answers, more: false, incomplete: false }
 }
 

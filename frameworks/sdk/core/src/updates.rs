@@ -22,12 +22,12 @@ impl Acknowledgements {
     }
 
     /// How many may leave.
-    pub(crate) fn ready(&self) -> usize {
+    pub(crate) fn ready_count(&self) -> usize {
         self.ready.len()
     }
 
     /// Sends these again.
-    pub(crate) fn again(&mut self, batch: Vec<(TaskId, u64)>) {
+    pub(crate) fn retry(&mut self, batch: Vec<(TaskId, u64)>) {
         for (task, sequence) in batch {
             self.add(task, sequence);
         }
@@ -50,13 +50,13 @@ impl Acknowledgements {
 
 impl Session {
     pub(crate) fn on_updates(&mut self, statuses: Vec<TaskStatus>) {
-        let mut news = Vec::with_capacity(statuses.len());
+        let mut new_updates = Vec::with_capacity(statuses.len());
         for status in statuses {
             let has_pending_kill = self.tasks.has_pending_kill(&status.task);
             match self.tasks.admit(&status, self.config.explicit_acknowledgements) {
                 Admission::Drop => {}
                 Admission::Acknowledge(sequence) => self.acknowledgements.add(status.task, sequence),
-                Admission::AfterEnd if self.acknowledgements.is_handling || !news.is_empty() => {
+                Admission::AfterEnd if self.acknowledgements.is_handling || !new_updates.is_empty() => {
                     self.acknowledgements.delivered.push((status.task, status.sequence));
                 }
                 Admission::AfterEnd => self.on_explicit_acknowledgement(status.task, status.sequence),
@@ -64,15 +64,15 @@ impl Session {
                     if has_pending_kill {
                         self.kill_if_wanted(&status);
                     }
-                    news.push(status);
+                    new_updates.push(status);
                 }
             }
         }
-        self.deliver_updates(news);
+        self.deliver_updates(new_updates);
     }
 
-    pub(crate) fn deliver_updates(&mut self, news: Vec<TaskStatus>) {
-        for status in news {
+    pub(crate) fn deliver_updates(&mut self, new_updates: Vec<TaskStatus>) {
+        for status in new_updates {
             self.acknowledgements.is_handling = true;
             if !self.config.explicit_acknowledgements && status.sequence > 0 {
                 self.acknowledgements.delivered.push((status.task.clone(), status.sequence));
@@ -107,7 +107,7 @@ impl Session {
     }
 
     fn acknowledge(&mut self, task: TaskId, sequence: u64) {
-        self.tasks.handled(&task, sequence);
+        self.tasks.mark_handled(&task, sequence);
         self.acknowledgements.add(task, sequence);
     }
 }

@@ -44,7 +44,7 @@ impl Session {
 
     /// Puts a call that is not merged with others behind the ones before it.
     pub(crate) fn enqueue(&mut self, call: Outgoing) {
-        if self.calls.waiting() < WAITING_MAX || matches!(call, Outgoing::Teardown) {
+        if self.calls.queue_length() < WAITING_MAX || matches!(call, Outgoing::Teardown) {
             return self.calls.push(call);
         }
         let message = format!("{WAITING_MAX} calls are already waiting for the master");
@@ -94,9 +94,9 @@ impl Session {
 
     fn on_kill(&mut self, tasks: Vec<TaskId>, policy: KillPolicy) {
         // A kill must not overtake the launch of its task, so it waits for the verdict.
-        let now: Vec<TaskId> = tasks.into_iter().filter(|task| self.tasks.want_killed(task, policy)).collect();
-        if !now.is_empty() {
-            self.calls.kill(now, policy);
+        let killable: Vec<TaskId> = tasks.into_iter().filter(|task| self.tasks.want_killed(task, policy)).collect();
+        if !killable.is_empty() {
+            self.calls.kill(killable, policy);
         }
     }
 
@@ -109,7 +109,7 @@ impl Session {
 
     fn on_reconcile(&mut self, queries: Vec<Query>) {
         if queries.is_empty() {
-            self.ask_about_all(true);
+            self.reconcile_all_tasks(true);
         }
         for query in queries {
             let agent = query.agent.or_else(|| self.tasks.agent_of(&query.task));

@@ -66,13 +66,14 @@ fn handler(event: SchedulerEvent) -> String {
         }
         SchedulerEvent::Message { agent, executor, data } => format!("message {agent} {executor} {}", data.len()),
         SchedulerEvent::Failure { agent, .. } => format!("failure {agent}"),
-        SchedulerEvent::AgentNotices(all) => {
-            let each = all.notices.iter().map(|notice| format!(" {} drains={}", notice.agent, notice.drain.is_some()));
-            format!("agent_notices snapshot={}{}", all.snapshot, each.collect::<String>())
+        SchedulerEvent::AgentNotices(agents) => {
+            let each =
+                agents.notices.iter().map(|notice| format!(" {} drains={}", notice.agent, notice.drain.is_some()));
+            format!("agent_notices snapshot={}{}", agents.snapshot, each.collect::<String>())
         }
-        SchedulerEvent::OfferDetails(all) => format!("offer_details {}", all.len()),
-        SchedulerEvent::Release(all) => {
-            format!("release{}", all.iter().map(|one| format!(" {}", one.task)).collect::<String>())
+        SchedulerEvent::OfferDetails(details) => format!("offer_details {}", details.len()),
+        SchedulerEvent::Release(requests) => {
+            format!("release{}", requests.iter().map(|request| format!(" {}", request.task)).collect::<String>())
         }
         SchedulerEvent::DemandsUnsupported => "demands_unsupported".to_owned(),
         SchedulerEvent::Refused { call, .. } => format!("refused {call}"),

@@ -110,7 +110,7 @@ fn user_call(line: &Line) -> UserCall {
         Call::Decline { offers, filters } => UserCall::Decline { offers, filters },
         Call::Revive(roles) => UserCall::Revive(roles),
         Call::Suppress(roles) => UserCall::Suppress(roles),
-        Call::SetDemands(all) => UserCall::SetDemands(all.demands),
+        Call::SetDemands(request) => UserCall::SetDemands(request.demands),
         Call::Kill { tasks, policy } => UserCall::Kill { tasks, policy },
         Call::Acknowledge(updates) => UserCall::Acknowledge { task: updates[0].0.clone(), sequence: updates[0].1 },
         Call::Reconcile { queries, .. } => UserCall::Reconcile(queries),

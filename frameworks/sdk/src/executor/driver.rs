@@ -65,7 +65,7 @@ async fn run_in<E: Executor>(environment: Environment, executor: &mut E) -> Resu
         }
         driver.call_handler(|executor, context| executor.disconnected(context));
         driver.wait(backoff.next_pause()).await;
-        if driver.stopping && driver.updates.is_settled() {
+        if driver.stopping && driver.updates.is_finished() {
             return Ok(());
         }
     }
@@ -132,7 +132,7 @@ impl<E: Executor> Driver<'_, E> {
             if self.flush(outgoing).await.is_err() {
                 return Ok(false);
             }
-            if self.stopping && self.updates.is_settled() {
+            if self.stopping && self.updates.is_finished() {
                 return Ok(true);
             }
             tokio::select! {
@@ -154,7 +154,7 @@ impl<E: Executor> Driver<'_, E> {
                 self.call_handler(|executor, context| executor.connected(context, &agent, &hostname, kill_grace));
             }
             ToExecutor::Launch { mut tasks, group } => {
-                tasks.retain(|launch| self.updates.begin(&launch.task.id));
+                tasks.retain(|launch| self.updates.add_task(&launch.task.id));
                 if !tasks.is_empty() {
                     let tasks = tasks.into_iter().map(Into::into).collect();
                     self.call_handler(|executor, context| executor.launch(context, tasks, group));
@@ -224,7 +224,7 @@ impl<E: Executor> Driver<'_, E> {
     }
 
     fn call_handler(&mut self, handler: impl FnOnce(&mut E, &mut Context<'_>)) {
-        let mut context = Context { commands: &mut self.pending, handle: &self.reporter };
+        let mut context = Context { commands: &mut self.pending, reporter: &self.reporter };
         handler(self.executor, &mut context);
     }
 }

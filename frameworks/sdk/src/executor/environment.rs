@@ -44,11 +44,12 @@ impl Environment {
         };
         let framework = "PROFFER_FRAMEWORK_ID";
         let executor = "PROFFER_EXECUTOR_ID";
-        let wrong = |name, error: proto_types::ids::InvalidId| InvalidEnvironment { name, message: error.to_string() };
+        let invalid =
+            |name, error: proto_types::ids::InvalidId| InvalidEnvironment { name, message: error.to_string() };
         Ok(Self {
             socket: get("PROFFER_AGENT_SOCKET")?.into(),
-            framework: FrameworkId::new(get(framework)?).map_err(|error| wrong(framework, error))?,
-            executor: ExecutorId::new(get(executor)?).map_err(|error| wrong(executor, error))?,
+            framework: FrameworkId::new(get(framework)?).map_err(|error| invalid(framework, error))?,
+            executor: ExecutorId::new(get(executor)?).map_err(|error| invalid(executor, error))?,
             token: get("PROFFER_EXECUTOR_TOKEN")?,
             sandbox: get("PROFFER_SANDBOX")?.into(),
         })
@@ -60,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_missing_is_named() {
+    fn a_missing_variable_is_named() {
         let error = Environment::read_from(|_| None).unwrap_err();
         assert_eq!(error.to_string(), "PROFFER_AGENT_SOCKET is not set; an executor must be started by an agent");
         let environment = Environment::read_from(|name| Some(format!("x-{name}"))).unwrap();

@@ -60,7 +60,7 @@ pub trait Executor: Send {
 #[derive(Debug)]
 pub struct Context<'a> {
     commands: &'a mut VecDeque<Command>,
-    handle: &'a Reporter,
+    reporter: &'a Reporter,
 }
 
 /// Sends updates and messages from outside a handler, such as from another async task. Cheap to clone.
@@ -100,7 +100,7 @@ impl Context<'_> {
     /// Returns a reporter for use outside handlers.
     #[must_use]
     pub fn reporter(&self) -> Reporter {
-        self.handle.clone()
+        self.reporter.clone()
     }
 }
 

@@ -13,14 +13,14 @@ pub(super) struct Updates {
 /// What is known of one task.
 #[derive(Debug, Default)]
 struct TaskUpdates {
-    last: u64,
-    over: bool,
+    last_number: u64,
+    has_ended: bool,
     unacknowledged: VecDeque<NumberedStatus>,
 }
 
 impl Updates {
     /// A task is this executor's now. False if it was before.
-    pub(super) fn begin(&mut self, task: &TaskId) -> bool {
+    pub(super) fn add_task(&mut self, task: &TaskId) -> bool {
         let known = self.by_task.contains_key(task);
         if !known {
             self.by_task.insert(task.clone(), TaskUpdates::default());
@@ -32,12 +32,12 @@ impl Updates {
     /// terminal state.
     pub(super) fn add(&mut self, status: TaskStatus) -> Option<NumberedStatus> {
         let updates = self.by_task.get_mut(&status.task)?;
-        if updates.over {
+        if updates.has_ended {
             return None;
         }
-        updates.last += 1;
-        updates.over = status.state.is_terminal();
-        let numbered = within_limit(NumberedStatus { number: updates.last, status });
+        updates.last_number += 1;
+        updates.has_ended = status.state.is_terminal();
+        let numbered = within_limit(NumberedStatus { number: updates.last_number, status });
         updates.unacknowledged.push_back(numbered.clone());
         Some(numbered)
     }
@@ -48,14 +48,14 @@ impl Updates {
         while updates.unacknowledged.front().is_some_and(|first| first.number <= number) {
             updates.unacknowledged.pop_front();
         }
-        if updates.over && updates.unacknowledged.is_empty() {
+        if updates.has_ended && updates.unacknowledged.is_empty() {
             self.by_task.remove(task);
         }
     }
 
     /// The tasks that are not over.
     pub(super) fn active(&self) -> Vec<TaskId> {
-        self.by_task.iter().filter(|(_, updates)| !updates.over).map(|(task, _)| task.clone()).collect()
+        self.by_task.iter().filter(|(_, updates)| !updates.has_ended).map(|(task, _)| task.clone()).collect()
     }
 
     pub(super) fn unacknowledged(&self) -> Vec<NumberedStatus> {
@@ -63,7 +63,7 @@ impl Updates {
     }
 
     /// Whether every task is over and the agent has all reports.
-    pub(super) fn is_settled(&self) -> bool {
+    pub(super) fn is_finished(&self) -> bool {
         self.by_task.is_empty()
     }
 }
@@ -90,8 +90,8 @@ mod tests {
     fn reports_are_numbered_and_kept_until_acknowledged() {
         let mut updates = Updates::default();
         let task = TaskId::new("t").unwrap();
-        assert!(updates.begin(&task));
-        assert!(!updates.begin(&task), "asked for twice");
+        assert!(updates.add_task(&task));
+        assert!(!updates.add_task(&task), "asked for twice");
         assert_eq!(updates.add(report(&task, TaskState::Running, "")).unwrap().number, 1);
         assert_eq!(updates.add(report(&task, TaskState::Finished, "")).unwrap().number, 2);
         assert!(updates.add(report(&task, TaskState::Failed, "")).is_none(), "terminal states are final");
@@ -99,7 +99,7 @@ mod tests {
         assert_eq!(updates.unacknowledged().len(), 1);
         assert!(updates.active().is_empty());
         updates.acknowledge(&task, 2);
-        assert!(updates.is_settled());
+        assert!(updates.is_finished());
         assert!(updates.add(report(&task, TaskState::Running, "")).is_none(), "it is forgotten");
     }
 
@@ -107,7 +107,7 @@ mod tests {
     fn an_oversized_result_fails_its_task_and_names_the_limit() {
         let mut updates = Updates::default();
         let task = TaskId::new("t").unwrap();
-        updates.begin(&task);
+        updates.add_task(&task);
         let sent =
             updates.add(TaskStatus { data: vec![0; 40 << 20], ..report(&task, TaskState::Finished, "") }).unwrap();
         assert_eq!((sent.status.state, sent.status.data.len()), (TaskState::Failed, 0));

@@ -11,7 +11,7 @@ impl TaskBuilder {
             return Some(Limit::Amount(Scalar::from_milli(milli as u64)));
         }
         if amount != f64::INFINITY {
-            self.trouble.get_or_insert(InvalidTask::Amount { name, value: amount.to_string() });
+            self.first_error.get_or_insert(InvalidTask::Amount { name, value: amount.to_string() });
         }
         Some(Limit::Unlimited)
     }
@@ -19,7 +19,7 @@ impl TaskBuilder {
     pub(super) fn amount(mut self, name: &'static str, kind: ResourceName, amount: f64) -> Self {
         let milli = (amount * 1000.0).round();
         if !(0.0..=Scalar::MAX.milli() as f64).contains(&milli) {
-            self.trouble = self.trouble.or(Some(InvalidTask::Amount { name, value: amount.to_string() }));
+            self.first_error = self.first_error.or(Some(InvalidTask::Amount { name, value: amount.to_string() }));
             return self;
         }
         self.resources.add_resource(Resource::scalar(kind, Scalar::from_milli(milli as u64)));

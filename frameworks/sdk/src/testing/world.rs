@@ -35,7 +35,7 @@ pub struct World<S> {
 struct Settings {
     config: Config,
     stores_id: bool,
-    has_chosen_incarnation: bool,
+    has_explicit_incarnation: bool,
 }
 
 impl<S: Scheduler> Default for World<S> {
@@ -56,9 +56,9 @@ impl<S: Scheduler> World<S> {
     /// The world ignores the masters' addresses, and keeps the framework's id in memory instead of in the id file.
     #[track_caller]
     pub fn start(&mut self, framework: impl TryInto<Framework, Error: Debug>, scheduler: S) {
-        let Framework { config, id_store, chosen, handle, commands, .. } =
+        let Framework { config, id_store, has_explicit_incarnation, handle, commands, .. } =
             framework.try_into().expect("the framework's settings are invalid");
-        self.settings = Some(Settings { config, stores_id: id_store.is_some(), has_chosen_incarnation: chosen });
+        self.settings = Some(Settings { config, stores_id: id_store.is_some(), has_explicit_incarnation });
         self.start_driver(handle, commands, scheduler);
     }
 
@@ -153,7 +153,7 @@ impl<S: Scheduler> World<S> {
         (config.framework.id, config.cluster) = self.identity.clone().filter(|_| settings.stores_id).unzip();
         config.masters = vec!["test-world".to_owned()];
         config.request_prefix = format!("start-{}", self.starts);
-        if !settings.has_chosen_incarnation {
+        if !settings.has_explicit_incarnation {
             config.incarnation = self.starts;
         }
         let stores_id = settings.stores_id || config.by_name;

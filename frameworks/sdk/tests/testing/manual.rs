@@ -11,7 +11,9 @@ impl Scheduler for Retry {
         self.attempts += 1;
         let attempt = task(format!("attempt-{}", self.attempts)).shell("./import").cpus(1).mem(64);
         context.launch(&offers[0], [attempt.build().unwrap()]);
-        offers[1..].iter().for_each(|offer| context.decline(offer));
+        for offer in &offers[1..] {
+            context.decline(offer);
+        }
         context.suppress();
     }
 

@@ -87,7 +87,8 @@ impl Scheduler for Queue {
         if self.has(Bug::IgnoresDrains) {
             return;
         }
-        let drains = |agent: &AgentId| notices.notices.iter().any(|one| one.agent == *agent && one.drain.is_some());
+        let drains =
+            |agent: &AgentId| notices.notices.iter().any(|notice| notice.agent == *agent && notice.drain.is_some());
         let moving = self.active.iter().filter(|(_, (_, agent))| drains(agent));
         for task in moving.map(|(task, _)| task.clone()).collect::<Vec<_>>() {
             self.retry(context, &task);

@@ -30,8 +30,12 @@ impl Scheduler for Runner {
     }
 
     fn after_events(&mut self, context: &mut Context<'_>) {
-        self.cancelled.drain(..).for_each(|task| self.queue.cancel(context, &task));
-        self.queries.drain(..).for_each(|query| context.reconcile([query]));
+        for task in self.cancelled.drain(..) {
+            self.queue.cancel(context, &task);
+        }
+        for query in self.queries.drain(..) {
+            context.reconcile([query]);
+        }
         self.queue.after_events(context);
     }
 
@@ -43,7 +47,7 @@ impl Scheduler for Runner {
 const TASKS: usize = 200;
 
 fn filled(mut queue: TaskQueue) -> Runner {
-    (0..TASKS).for_each(|number| {
+    for number in 0..TASKS {
         queue.push(
             task(format!("t{number:03}"))
                 .shell("work")
@@ -51,8 +55,8 @@ fn filled(mut queue: TaskQueue) -> Runner {
                 .mem(if number == 50 { 64 } else { 32 })
                 .build()
                 .unwrap(),
-        )
-    });
+        );
+    }
     Runner { queue, ..Runner::default() }
 }
 
@@ -156,7 +160,9 @@ fn a_rejected_task_takes_a_new_id_if_a_reconciliation_has_ended_its_own() {
 fn tasks_that_exceed_one_launch_together_all_run_even_with_the_same_id() {
     let mut world = World::new();
     let mut queue = TaskQueue::default();
-    (0..64).for_each(|_| queue.push(task("t").shell("work").cpus(1).data(vec![0; 64 << 10]).build().unwrap()));
+    for _ in 0..64 {
+        queue.push(task("t").shell("work").cpus(1).data(vec![0; 64 << 10]).build().unwrap());
+    }
     world.add_agent("a", "cpus:64;mem:65536");
     world.start(Framework::builder("queue"), Runner { queue, ..Runner::default() });
     world.advance(Duration::from_secs(60));

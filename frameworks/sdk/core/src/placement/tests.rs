@@ -13,15 +13,20 @@ fn choose(strategy: Strategy, candidates: &[Candidate]) -> Option<usize> {
 /// Where tasks of one CPU go, on agents of four CPUs of which so many are free.
 fn place(strategy: Strategy, mut free: Vec<usize>, tasks: usize) -> Vec<usize> {
     let mut ranking = Ranking::new(strategy, 0);
-    let of = |free: usize| candidate("cpus:4", &format!("cpus:{free}"));
-    free.iter().enumerate().for_each(|(agent, free)| ranking.set(agent, of(*free)));
+    let with_free_cpus = |free: usize| candidate("cpus:4", &format!("cpus:{free}"));
+    for (agent, cpus) in free.iter().enumerate() {
+        ranking.set(agent, with_free_cpus(*cpus));
+    }
     let mut chosen = Vec::new();
     while let Some(agent) = ranking.best().filter(|_| chosen.len() < tasks) {
         chosen.push(agent);
         free[agent] -= 1;
         match free[agent] {
             0 => ranking.remove(agent),
-            left => ranking.set(agent, of(left).with_tasks(chosen.iter().filter(|one| **one == agent).count())),
+            left => ranking.set(
+                agent,
+                with_free_cpus(left).with_tasks(chosen.iter().filter(|earlier| **earlier == agent).count()),
+            ),
         }
     }
     chosen
@@ -70,13 +75,17 @@ fn a_ranking_places_many_tasks() {
 fn random_choices_are_uniform_and_independent() {
     let agents = [candidate("cpus:4", "cpus:1"), candidate("cpus:4", "cpus:2"), candidate("cpus:4", "cpus:4")];
     let mut ranking = Ranking::new(Strategy::Random, 7);
-    agents.iter().enumerate().for_each(|(number, agent)| ranking.set(number, *agent));
+    for (number, agent) in agents.iter().enumerate() {
+        ranking.set(number, *agent);
+    }
     let next = |_| ranking.best().inspect(|best| ranking.set(*best, agents[*best])).unwrap();
     let ranked: Vec<usize> = (0..9000).map(next).collect();
     let chosen = (0..9000).map(|seed| Strategy::Random.choose(agents.into_iter().enumerate(), seed).unwrap());
     for choices in [ranked, chosen.collect()] {
         let mut pairs = [0; 9];
-        choices.windows(2).for_each(|pair| pairs[pair[0] * 3 + pair[1]] += 1);
+        for pair in choices.windows(2) {
+            pairs[pair[0] * 3 + pair[1]] += 1;
+        }
         assert!(pairs.iter().all(|count| (850..1150).contains(count)), "{pairs:?}");
     }
 }

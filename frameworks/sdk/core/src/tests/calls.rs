@@ -8,7 +8,7 @@ fn rejected(world: &mut World) -> Vec<(String, RejectionKind)> {
     world
         .delivered
         .drain(..)
-        .map(|notice| match notice {
+        .map(|event| match event {
             SchedulerEvent::Rejected { task, rejection } => (task.to_string(), rejection.kind),
             other => panic!("{other:?}"),
         })
@@ -21,7 +21,7 @@ fn request(call: &Call) -> String {
 }
 
 #[test]
-fn launches_of_one_handler_travel_together() {
+fn launches_of_one_handler_share_an_accept() {
     let mut world = World::subscribed();
     world.event(Event::Offers(vec![offer("o1"), offer("o2"), offer("o3")], Vec::new()));
     world.handle(Input::User(accept("o1", &["a"])));
@@ -40,7 +40,7 @@ fn launches_of_one_handler_travel_together() {
 }
 
 #[test]
-fn refusals_are_told_and_successes_are_not() {
+fn only_rejections_are_delivered() {
     let mut world = World::subscribed();
     world.event(Event::Offers(vec![offer("o")], Vec::new()));
     world.delivered.clear();
@@ -62,11 +62,11 @@ fn an_update_may_come_before_the_verdict() {
 }
 
 #[test]
-fn a_lost_answer_is_asked_for_again_with_the_same_request() {
+fn a_lost_accept_is_retried_with_the_same_request_id() {
     let mut world = World::subscribed();
     let (call, first) = world.launch("t");
     world.handle(Input::CallEnded { call, end: CallEnd::Lost(String::new()) });
-    world.pass(Duration::from_secs(1));
+    world.advance(Duration::from_secs(1));
     let (_, second) = world.call();
     assert_eq!(request(&first), request(&second));
 }
@@ -78,11 +78,11 @@ fn nothing_is_due_while_calls_wait_for_a_stream() {
     world.handle(Input::CallEnded { call, end: CallEnd::Lost(String::new()) });
     world.break_stream();
     world.reconnect();
-    world.pass(Duration::from_secs(5));
+    world.advance(Duration::from_secs(5));
 }
 
 #[test]
-fn after_an_epoch_the_master_is_asked_before_anything_is_told() {
+fn unanswered_launches_are_reconciled_after_a_failover() {
     let mut world = World::subscribed();
     world.launch("launched");
     world.launch("lost");
@@ -101,7 +101,7 @@ fn after_an_epoch_the_master_is_asked_before_anything_is_told() {
 }
 
 #[test]
-fn outcome_unknown_is_looked_into() {
+fn a_launch_with_an_unknown_outcome_is_reconciled() {
     let mut world = World::subscribed();
     let (call, _) = world.launch("t");
     world.reply(call, verdicts(&[("t", Some(RejectionKind::OutcomeUnknown))]));
@@ -110,14 +110,14 @@ fn outcome_unknown_is_looked_into() {
     assert_eq!(queried(&asked), ["t"]);
     let recovering = Answer::Recovering { task: id("t"), retry_after: Duration::from_secs(5) };
     world.reply(call, Reply::Answers { answers: vec![recovering], more: false, incomplete: false });
-    world.pass(Duration::from_secs(5));
+    world.advance(Duration::from_secs(5));
     let (call, _) = world.call();
     world.reply(call, answers(&[("t", TaskState::Gone)]));
     assert_eq!(rejected(&mut world), [("t".to_owned(), RejectionKind::OfferGone)]);
 }
 
 #[test]
-fn an_answer_without_verdicts_is_looked_into() {
+fn a_launch_without_a_verdict_is_reconciled() {
     let mut world = World::subscribed();
     let (call, _) = world.launch("t");
     world.reply(call, Reply::Verdicts(Vec::new()));
@@ -125,7 +125,7 @@ fn an_answer_without_verdicts_is_looked_into() {
 }
 
 #[test]
-fn launches_that_never_left_are_rejected_by_a_new_session() {
+fn unsent_launches_are_rejected_by_a_new_session() {
     let mut world = World::subscribed();
     world.offer("o");
     world.break_stream();
@@ -173,7 +173,7 @@ fn finds_bad_tasks(launch: &Launch) -> Vec<(usize, Rejection)> {
     tasks.filter(|(_, task)| task.id.as_str().starts_with("bad")).map(|(index, _)| (index, rejection())).collect()
 }
 
-fn checking() -> World {
+fn world_with_check() -> World {
     let mut world = World::with(|config| config.check = finds_bad_tasks);
     world.accept_subscription();
     world.event(Event::Offers(vec![offer("o1"), offer("o2")], Vec::new()));
@@ -182,8 +182,8 @@ fn checking() -> World {
 }
 
 #[test]
-fn one_wrong_task_spares_the_others() {
-    let mut world = checking();
+fn an_invalid_task_does_not_stop_the_others() {
+    let mut world = world_with_check();
     world.handle(Input::User(accept("o1", &["a", "bad", "b"])));
     world.user(accept("o2", &["bad-too"]));
     let invalid = RejectionKind::Invalid;
@@ -197,8 +197,8 @@ fn one_wrong_task_spares_the_others() {
 }
 
 #[test]
-fn a_mistake_that_is_repeated_without_end_makes_no_load_without_end() {
-    let mut world = checking();
+fn repeated_invalid_launches_get_a_filter() {
+    let mut world = world_with_check();
     let filters: Vec<_> = (0..20)
         .map(|number| {
             let id = format!("offer-{number}");
@@ -216,8 +216,8 @@ fn a_mistake_that_is_repeated_without_end_makes_no_load_without_end() {
 }
 
 #[test]
-fn offers_of_a_gang_with_a_repeated_mistake_are_kept_away_in_the_end() {
-    let mut world = checking();
+fn repeated_invalid_gangs_get_a_filter() {
+    let mut world = world_with_check();
     let filters: Vec<_> = (0..17)
         .map(|number| {
             let id = format!("offer-{number}");
@@ -235,12 +235,12 @@ fn offers_of_a_gang_with_a_repeated_mistake_are_kept_away_in_the_end() {
 
 /// Masters of earlier versions refuse a whole call because of one task that they do not understand.
 #[test]
-fn a_task_that_only_the_master_finds_wrong_spares_the_others() {
+fn an_accept_is_sent_again_without_the_part_that_the_master_refused() {
     for (field, wrong, acceptances) in [
         ("accepts[0].operations[0].launch.tasks[1].command.directories[0].path", &["b"][..], 2),
         ("accepts[0].offer_ids[0]", &["a", "b"], 1),
     ] {
-        let mut world = checking();
+        let mut world = world_with_check();
         world.handle(Input::User(accept("o1", &["a", "b"])));
         world.user(accept("o2", &["c"]));
         let (call, first) = world.call();
@@ -257,8 +257,8 @@ fn a_task_that_only_the_master_finds_wrong_spares_the_others() {
 }
 
 #[test]
-fn of_a_call_that_is_refused_as_a_whole_nothing_is_launched() {
-    let mut world = checking();
+fn a_refused_accept_rejects_all_its_tasks() {
+    let mut world = world_with_check();
     world.user(accept("o1", &["a", "b"]));
     let (call, _) = world.call();
     let refusal = Refusal::Invalid { field: "accepts".to_owned(), message: "too many".to_owned() };
@@ -269,7 +269,7 @@ fn of_a_call_that_is_refused_as_a_whole_nothing_is_launched() {
 }
 
 #[test]
-fn too_many_tasks_are_refused_here() {
+fn the_session_rejects_tasks_above_its_limit() {
     let mut world = World::with(|config| config.tasks_max = 1);
     world.accept_subscription();
     world.delivered.clear();
@@ -281,9 +281,9 @@ fn too_many_tasks_are_refused_here() {
 }
 
 #[test]
-fn a_gang_is_all_or_nothing_here_too() {
+fn the_session_rejects_a_whole_gang_for_one_invalid_part() {
     for (offer, task) in [("gone", "b"), ("o2", "bad")] {
-        let mut world = checking();
+        let mut world = world_with_check();
         let acceptances = vec![acceptance("o1", &["a"]), acceptance(offer, &[task])];
         world.user(UserCall::Accept { acceptances, all_or_nothing: true });
         assert_eq!(rejected(&mut world).len(), 2);
@@ -398,7 +398,7 @@ fn a_kill_of_an_earlier_schedulers_task_waits_for_its_agent() {
             incomplete: false,
         },
     );
-    world.pass(retry_after);
+    world.advance(retry_after);
     let (call, asked) = world.call();
     assert!(matches!(asked, Call::Reconcile { .. }), "{asked:?}");
     world.reply(call, answers(&[("old", TaskState::Running)]));
@@ -407,7 +407,7 @@ fn a_kill_of_an_earlier_schedulers_task_waits_for_its_agent() {
 }
 
 #[test]
-fn a_task_that_the_master_does_not_know_is_told_of() {
+fn killing_an_unknown_task_delivers_an_update() {
     let mut world = World::subscribed();
     world.user(UserCall::Kill { tasks: vec![id("stranger")], policy: KillPolicy::default() });
     let (call, _) = world.call();
@@ -416,7 +416,7 @@ fn a_task_that_the_master_does_not_know_is_told_of() {
 }
 
 #[test]
-fn roles_are_changed_and_the_rest_stays() {
+fn changing_roles_keeps_the_suppression_of_the_remaining_ones() {
     let mut world = World::subscribed();
     let dev = Role::new("dev").unwrap();
     world.user(UserCall::Suppress(Vec::new()));
@@ -437,7 +437,7 @@ fn roles_are_changed_and_the_rest_stays() {
 }
 
 #[test]
-fn suppression_outlives_the_session_and_keeps_its_place() {
+fn suppress_waits_for_earlier_launches_and_survives_a_reconnection() {
     let mut world = World::subscribed();
     world.offer("o");
     world.handle(Input::User(accept("o", &["t"])));

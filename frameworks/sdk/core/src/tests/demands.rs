@@ -13,23 +13,25 @@ fn waiting(count: usize, replaces: &[&str]) -> UserCall {
 }
 
 fn counts(world: &mut World) -> (CallId, Vec<u32>) {
-    let (call, Call::SetDemands(all)) = world.call() else { panic!("another call") };
+    let (call, Call::SetDemands(request)) = world.call() else { panic!("another call") };
     world.no_call();
-    (call, all.demands.iter().map(|demand| demand.count).collect())
+    (call, request.demands.iter().map(|demand| demand.count).collect())
 }
 
 #[test]
 fn only_the_latest_change_is_sent() {
     let mut world = World::subscribed();
-    (1..=50).for_each(|count| world.user(waiting(count, &[])));
+    for count in 1..=50 {
+        world.user(waiting(count, &[]));
+    }
     world.no_call();
-    world.pass(GATHER);
+    world.advance(GATHER);
     let (call, sent) = counts(&mut world);
     assert_eq!(sent, [50]);
     world.reply(call, Reply::Done);
     world.user(waiting(0, &[]));
     world.user(waiting(50, &[]));
-    world.pass(GATHER);
+    world.advance(GATHER);
     world.no_call();
 }
 
@@ -37,10 +39,10 @@ fn only_the_latest_change_is_sent() {
 fn a_lost_call_and_a_new_session_repeat_the_demands() {
     let mut world = World::subscribed();
     world.user(waiting(2, &[]));
-    world.pass(GATHER);
+    world.advance(GATHER);
     let (call, _) = counts(&mut world);
     world.handle(Input::CallEnded { call, end: CallEnd::Lost("lost".to_owned()) });
-    world.pass(GATHER);
+    world.advance(GATHER);
     let (call, _) = counts(&mut world);
     world.reply(call, Reply::Done);
     world.event(Event::Release(vec![ReleaseRequest::new(id("t"), None)]));
@@ -85,7 +87,7 @@ fn an_old_master_gets_no_demands_and_the_scheduler_is_told() {
     world.session.master_capabilities = Capabilities::default();
     world.user(waiting(1, &["victim"]));
     world.user(waiting(2, &[]));
-    world.pass(GATHER);
+    world.advance(GATHER);
     world.no_call();
     assert_eq!(world.delivered, [SchedulerEvent::DemandsUnsupported]);
 }

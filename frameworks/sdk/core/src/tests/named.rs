@@ -17,7 +17,7 @@ fn named() -> World {
 }
 
 /// The scheduler has version 4, and the question about all tasks has no answer yet.
-fn asking() -> (World, CallId) {
+fn reconciling() -> (World, CallId) {
     let mut world = named();
     world.raw_event(0, Event::StoredState { version: 4, entries: changes(&["a"]) });
     world.accept_subscription();
@@ -26,7 +26,7 @@ fn asking() -> (World, CallId) {
 }
 
 fn active() -> World {
-    let (mut world, call) = asking();
+    let (mut world, call) = reconciling();
     world.reply(call, answers(&[]));
     world.handle(Input::Handled);
     world.delivered.clear();
@@ -43,7 +43,7 @@ fn a_standby_waits_without_a_limit_and_then_gets_the_whole_state_first() {
     let mut world = named();
     for _ in 0..10 {
         world.raw_event(0, Event::Standby { framework: "F".parse().unwrap(), heartbeat_interval: HEARTBEAT });
-        world.pass(HEARTBEAT);
+        world.advance(HEARTBEAT);
     }
     assert_eq!(Vec::from(std::mem::take(&mut world.delivered)), [SchedulerEvent::Standby("F".parse().unwrap())]);
     world.raw_event(0, Event::StoredState { version: 1, entries: changes(&["of a broken stream"]) });
@@ -56,7 +56,7 @@ fn a_standby_waits_without_a_limit_and_then_gets_the_whole_state_first() {
     }
     world.accept_subscription();
     assert!(
-        matches!(&world.delivered[0], SchedulerEvent::StoredState(all) if all.to_changes() == changes(&["a", "b"]))
+        matches!(&world.delivered[0], SchedulerEvent::StoredState(entries) if entries.to_changes() == changes(&["a", "b"]))
     );
     assert!(matches!(world.delivered[1], SchedulerEvent::Subscribed { .. }));
 }
@@ -118,12 +118,12 @@ fn a_scheduler_that_stops_learns_if_its_last_write_is_unconfirmed() {
     world.handle(Input::Handled);
     world.break_stream();
     assert_eq!(world.end, None);
-    world.pass(crate::STOP_TIMEOUT);
+    world.advance(crate::STOP_TIMEOUT);
     assert_eq!(world.end, Some(Outcome::StateUnconfirmed));
 }
 
 #[test]
-fn a_long_batch_shows_that_it_is_alive_and_lets_nothing_else_leave() {
+fn only_keep_alives_are_sent_during_a_long_batch() {
     let mut world = active();
     world.offer("o");
     world.user(accept("o", &["t"]));
@@ -137,20 +137,20 @@ fn an_idle_scheduler_shows_that_it_is_alive() {
     let mut world = active();
     for _ in 0..2 {
         assert_eq!(world.session.next_deadline(), Some(Monotonic(world.now + KEEP_ALIVE_INTERVAL)));
-        world.pass(KEEP_ALIVE_INTERVAL);
+        world.advance(KEEP_ALIVE_INTERVAL);
         assert_eq!(world.call().1, Call::KeepAlive);
     }
 }
 
 #[test]
 fn reconciliation_ends_when_the_agents_are_back_and_every_question_has_an_answer() {
-    let (mut world, all) = asking();
+    let (mut world, all_tasks) = reconciling();
     world.user(UserCall::Reconcile(vec![Query { task: id("stored"), agent: Some(agent()) }]));
     assert!(!is_reconciled(&mut world));
     let (stored, _) = world.call();
     let Reply::Answers { answers: known, .. } = answers(&[("m", TaskState::Running)]) else { panic!() };
-    world.reply(all, Reply::Answers { answers: known, more: false, incomplete: true });
-    world.pass(Duration::from_secs(1));
+    world.reply(all_tasks, Reply::Answers { answers: known, more: false, incomplete: true });
+    world.advance(Duration::from_secs(1));
     let (poll, call) = world.call();
     assert_eq!(call, Call::Reconcile { queries: Vec::new(), after: Some(id("m")) });
     world.reply(poll, answers(&[]));

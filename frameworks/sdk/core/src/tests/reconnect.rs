@@ -3,18 +3,18 @@
 use super::*;
 
 #[test]
-fn the_first_subscription_is_kept() {
+fn the_first_subscription_stores_the_id() {
     let mut world = World::new();
     assert_eq!(world.master, "a:1");
     assert_eq!(world.subscribe.as_ref().unwrap().incarnation, 7);
     world.accept_subscription();
-    assert_eq!(world.kept.as_ref().unwrap().as_str(), "F");
+    assert_eq!(world.stored_id.as_ref().unwrap().as_str(), "F");
     assert!(matches!(world.delivered.pop_front(), Some(SchedulerEvent::Subscribed { resumed: false, .. })));
     world.no_call();
 }
 
 #[test]
-fn a_framework_that_was_there_before_asks_about_its_tasks() {
+fn an_existing_framework_reconciles_all_tasks() {
     let mut world = World::with(|config| config.framework.id = Some(FrameworkId::new("F").unwrap()));
     world.accept_subscription();
     world.delivered.clear();
@@ -106,15 +106,15 @@ fn a_heartbeat_that_is_ahead_shows_a_gap() {
 #[test]
 fn five_missing_heartbeats_are_the_end_of_a_stream() {
     let mut world = World::subscribed();
-    world.pass(HEARTBEAT * 4);
+    world.advance(HEARTBEAT * 4);
     assert!(world.stream.is_some());
-    world.pass(HEARTBEAT);
+    world.advance(HEARTBEAT);
     assert!(world.stream.is_none());
     assert!(matches!(world.delivered.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
 }
 
 #[test]
-fn an_old_leader_is_not_listened_to() {
+fn events_of_an_old_leader_are_ignored() {
     let mut world = World::subscribed();
     world.break_stream();
     world.reconnect();
@@ -166,7 +166,7 @@ fn a_stale_session_is_replaced() {
 }
 
 #[test]
-fn who_is_superseded_or_removed_stops() {
+fn a_superseded_or_removed_scheduler_stops() {
     let mut world = World::subscribed();
     world.event(Event::Closed { reason: CloseReason::Superseded, message: String::new() });
     assert!(matches!(world.end, Some(Outcome::Superseded { .. })));
@@ -180,7 +180,7 @@ fn who_is_superseded_or_removed_stops() {
 }
 
 #[test]
-fn a_subscription_that_is_wrong_ends_at_once() {
+fn an_invalid_subscription_stops_the_session() {
     let mut world = World::new();
     let refusal = Refusal::Invalid { field: "framework.name".to_owned(), message: String::new() };
     world.end_stream(StreamEnd::Refused(refusal.clone()));
@@ -188,7 +188,7 @@ fn a_subscription_that_is_wrong_ends_at_once() {
 }
 
 #[test]
-fn a_slow_reader_begins_anew() {
+fn a_slow_reader_does_not_resume() {
     let mut world = World::subscribed();
     world.end_stream(StreamEnd::TooSlow);
     world.reconnect();
@@ -199,10 +199,10 @@ fn a_slow_reader_begins_anew() {
 fn the_first_connection_may_be_limited_in_time() {
     let mut world = World::with(|config| config.connect_timeout = Some(Duration::from_secs(3)));
     world.end_stream(StreamEnd::Broken("refused".to_owned()));
-    world.pass(Duration::from_secs(2));
+    world.advance(Duration::from_secs(2));
     assert!(world.end.is_none());
     world.break_stream();
-    world.pass(Duration::from_secs(1));
+    world.advance(Duration::from_secs(1));
     assert_eq!(world.end, Some(Outcome::NeverConnected { message: "broken".to_owned() }));
 }
 
@@ -261,16 +261,16 @@ fn a_teardown_may_overtake_an_acknowledgement() {
 }
 
 #[test]
-fn a_teardown_that_nobody_confirms_says_so() {
+fn an_unconfirmed_teardown_is_reported() {
     let mut world = World::subscribed();
     world.user(UserCall::Teardown);
     world.break_stream();
-    world.pass(Duration::from_secs(20));
+    world.advance(Duration::from_secs(20));
     assert!(matches!(world.end, Some(Outcome::TeardownUnconfirmed { .. })));
 }
 
 #[test]
-fn a_teardown_need_not_be_waited_for() {
+fn a_stop_ends_the_wait_for_a_teardown() {
     let mut world = World::subscribed();
     world.user(UserCall::Teardown);
     world.user(UserCall::Stop);
@@ -278,12 +278,10 @@ fn a_teardown_need_not_be_waited_for() {
 }
 
 /// The reasons that the scheduler was given for having no subscription.
-fn troubles(world: &mut World) -> Vec<String> {
+fn disconnection_reasons(world: &mut World) -> Vec<String> {
     let delivered = world.delivered.drain(..);
     delivered
-        .map(
-            |notice| if let SchedulerEvent::Disconnected { message } = notice { message } else { panic!("{notice:?}") },
-        )
+        .map(|event| if let SchedulerEvent::Disconnected { message } = event { message } else { panic!("{event:?}") })
         .collect()
 }
 
@@ -291,45 +289,45 @@ fn troubles(world: &mut World) -> Vec<String> {
 fn a_scheduler_hears_at_once_and_at_intervals_that_no_master_answers() {
     let mut world = World::new();
     world.break_stream();
-    assert_eq!(troubles(&mut world), ["broken"], "at once");
+    assert_eq!(disconnection_reasons(&mut world), ["broken"], "at once");
     for _ in 0..28 {
-        world.pass(Duration::from_secs(1));
+        world.advance(Duration::from_secs(1));
         if world.stream.is_some() {
             world.break_stream();
         }
     }
-    assert_eq!(troubles(&mut world), ["broken"], "once in fifteen seconds");
+    assert_eq!(disconnection_reasons(&mut world), ["broken"], "once in fifteen seconds");
     world.reconnect();
     world.accept_subscription();
     assert!(matches!(world.delivered.pop_front(), Some(SchedulerEvent::Subscribed { .. })));
     world.break_stream();
-    assert_eq!(troubles(&mut world), ["broken"], "at once again");
+    assert_eq!(disconnection_reasons(&mut world), ["broken"], "at once again");
 }
 
 #[test]
 fn a_scheduler_hears_of_a_master_that_is_silent() {
     let mut world = World::new();
-    world.pass(Duration::from_secs(1));
+    world.advance(Duration::from_secs(1));
     assert!(world.delivered.is_empty());
-    world.pass(Duration::from_secs(1));
-    assert_eq!(troubles(&mut world), ["the master has not answered the subscription yet"]);
+    world.advance(Duration::from_secs(1));
+    assert_eq!(disconnection_reasons(&mut world), ["the master has not answered the subscription yet"]);
     let stream = world.stream.unwrap();
     world.handle(Input::StreamDelayed { stream, message: "nobody leads".to_owned() });
-    assert_eq!(troubles(&mut world), ["nobody leads"]);
+    assert_eq!(disconnection_reasons(&mut world), ["nobody leads"]);
 }
 
 #[test]
-fn a_master_that_points_to_the_leader_is_no_trouble() {
+fn a_redirect_to_the_leader_is_not_reported() {
     let mut world = World::new();
     world.end_stream(StreamEnd::NotLeader(Some("c:1".to_owned())));
     assert!(world.delivered.is_empty());
     world.end_stream(StreamEnd::NotLeader(None));
-    assert_eq!(troubles(&mut world), ["the master does not lead and knows of no leader"]);
+    assert_eq!(disconnection_reasons(&mut world), ["the master does not lead and knows of no leader"]);
 }
 
 /// Masters of earlier versions take two schedulers of one incarnation for one that comes back again and again.
 #[test]
-fn a_scheduler_whose_place_is_taken_again_and_again_stops() {
+fn a_scheduler_stops_if_its_stream_is_replaced_repeatedly() {
     let mut world = World::subscribed();
     for _ in 0..2 {
         world.event(Event::Closed { reason: CloseReason::Reconnected, message: String::new() });

@@ -14,7 +14,7 @@ fn updates_are_acknowledged_once_they_are_handled() {
 }
 
 #[test]
-fn what_comes_again_is_acknowledged_and_not_delivered() {
+fn a_repeated_update_is_acknowledged_but_not_delivered() {
     let mut world = World::subscribed();
     world.launched("t");
     world.update("t", TaskState::Running, 1);
@@ -26,7 +26,7 @@ fn what_comes_again_is_acknowledged_and_not_delivered() {
 }
 
 #[test]
-fn what_comes_again_before_it_was_handled_is_dropped() {
+fn an_update_that_is_repeated_before_it_was_handled_is_dropped() {
     let mut world = World::subscribed();
     world.launched("t");
     world.event(Event::Updates(vec![status("t", TaskState::Running, 1)]));
@@ -36,7 +36,7 @@ fn what_comes_again_before_it_was_handled_is_dropped() {
 }
 
 #[test]
-fn the_masters_updates_are_numbered_apart() {
+fn updates_of_the_master_have_their_own_sequence_numbers() {
     let mut world = World::subscribed();
     world.launched("t");
     world.update("t", TaskState::Running, 2);
@@ -60,7 +60,7 @@ fn terminal_states_are_final() {
 }
 
 #[test]
-fn acknowledgements_may_be_the_schedulers_own() {
+fn explicit_acknowledgements_wait_for_the_scheduler() {
     let mut world = World::with(|config| config.explicit_acknowledgements = true);
     world.accept_subscription();
     world.delivered.clear();
@@ -72,7 +72,7 @@ fn acknowledgements_may_be_the_schedulers_own() {
 }
 
 #[test]
-fn an_end_that_an_answer_told_first_is_still_the_schedulers_to_acknowledge() {
+fn a_terminal_update_after_a_reconciliation_still_needs_an_explicit_acknowledgement() {
     let mut world = World::with(|config| config.explicit_acknowledgements = true);
     world.accept_subscription();
     world.delivered.clear();
@@ -99,9 +99,9 @@ fn acknowledgements_gather_after_the_first() {
     world.update("b", TaskState::Running, 1);
     world.update("c", TaskState::Running, 1);
     world.no_call();
-    world.pass(Duration::from_millis(10));
+    world.advance(Duration::from_millis(10));
     assert_eq!(world.acknowledged(), [("b".to_owned(), 1), ("c".to_owned(), 1)]);
-    world.pass(Duration::from_secs(1));
+    world.advance(Duration::from_secs(1));
     world.no_call();
 }
 
@@ -113,12 +113,12 @@ fn lost_acknowledgements_are_made_again() {
     let (call, _) = world.call();
     world.handle(Input::CallEnded { call, end: CallEnd::Lost(String::new()) });
     world.no_call();
-    world.pass(Duration::from_secs(1));
+    world.advance(Duration::from_secs(1));
     assert_eq!(world.acknowledged(), [("t".to_owned(), 1)]);
 }
 
 #[test]
-fn recovering_is_asked_again_and_never_told() {
+fn a_recovering_answer_is_retried_and_not_delivered() {
     let mut world = World::subscribed();
     world.launched("t");
     world.user(UserCall::Reconcile(vec![Query { task: id("t"), agent: None }]));
@@ -126,9 +126,9 @@ fn recovering_is_asked_again_and_never_told() {
     let recovering = Answer::Recovering { task: id("t"), retry_after: Duration::from_secs(5) };
     world.reply(call, Reply::Answers { answers: vec![recovering], more: false, incomplete: false });
     assert!(world.delivered.is_empty());
-    world.pass(Duration::from_secs(4));
+    world.advance(Duration::from_secs(4));
     world.no_call();
-    world.pass(Duration::from_secs(1));
+    world.advance(Duration::from_secs(1));
     let (call, asked) = world.call();
     assert_eq!(queried(&asked), ["t"]);
     world.reply(call, answers(&[("t", TaskState::Unknown)]));
@@ -142,7 +142,7 @@ fn a_repeated_question_still_names_the_agent() {
     let (call, first) = world.call();
     let recovering = Answer::Recovering { task: id("old"), retry_after: Duration::from_secs(5) };
     world.reply(call, Reply::Answers { answers: vec![recovering], more: false, incomplete: false });
-    world.pass(Duration::from_secs(5));
+    world.advance(Duration::from_secs(5));
     assert_eq!(world.call().1, first);
 }
 
@@ -155,19 +155,19 @@ fn a_task_that_is_unreachable_is_asked_about_again() {
     world.reply(call, answers(&[("t", TaskState::Unreachable)]));
     assert_eq!(world.states(), [("t".to_owned(), TaskState::Unreachable)]);
     world.delivered.clear();
-    world.pass(Duration::from_secs(30));
+    world.advance(Duration::from_secs(30));
     let (call, asked) = world.call();
     assert_eq!(queried(&asked), ["t"]);
     world.reply(call, answers(&[("t", TaskState::Unreachable)]));
     assert!(world.delivered.is_empty(), "it is no news");
-    world.pass(Duration::from_secs(30));
+    world.advance(Duration::from_secs(30));
     let (call, _) = world.call();
     world.reply(call, answers(&[("t", TaskState::Gone)]));
     assert_eq!(world.states(), [("t".to_owned(), TaskState::Gone)]);
 }
 
 #[test]
-fn an_answer_older_than_a_report_is_not_told() {
+fn an_answer_older_than_an_update_is_not_delivered() {
     let mut world = World::subscribed();
     world.launched("t");
     world.update("t", TaskState::Starting, 1);
@@ -185,7 +185,7 @@ fn an_answer_older_than_a_report_is_not_told() {
 }
 
 #[test]
-fn an_answer_that_is_no_news_is_told_only_if_asked_for() {
+fn an_unchanged_state_is_not_delivered_unless_requested() {
     let mut world = World::subscribed();
     world.launched("t");
     world.update("t", TaskState::Running, 1);
@@ -200,29 +200,29 @@ fn an_answer_that_is_no_news_is_told_only_if_asked_for() {
 }
 
 #[test]
-fn what_an_answer_leaves_out_is_asked_again() {
+fn an_unanswered_query_is_retried() {
     let mut world = World::subscribed();
     world.launched("t");
     world.user(UserCall::Reconcile(vec![Query { task: id("t"), agent: None }]));
     let (call, _) = world.call();
     world.reply(call, Reply::Answers { answers: Vec::new(), more: false, incomplete: false });
-    world.pass(Duration::from_secs(1));
+    world.advance(Duration::from_secs(1));
     assert_eq!(queried(&world.call().1), ["t"]);
 }
 
 #[test]
-fn everything_is_asked_about_piece_by_piece() {
+fn all_tasks_are_reconciled_page_by_page() {
     let mut world = World::subscribed();
     world.user(UserCall::Reconcile(Vec::new()));
-    let all = |after| Call::Reconcile { queries: Vec::new(), after };
+    let page_after = |after| Call::Reconcile { queries: Vec::new(), after };
     let (call, asked) = world.call();
-    assert_eq!(asked, all(None));
+    assert_eq!(asked, page_after(None));
     let Reply::Answers { answers: first, .. } = answers(&[("a", TaskState::Running), ("b", TaskState::Running)]) else {
         unreachable!("answers are answers");
     };
     world.reply(call, Reply::Answers { answers: first, more: true, incomplete: false });
     let (call, asked) = world.call();
-    assert_eq!(asked, all(Some(id("b"))));
+    assert_eq!(asked, page_after(Some(id("b"))));
     world.reply(call, answers(&[("c", TaskState::Running)]));
     world.no_call();
     assert_eq!(world.states().len(), 3);
@@ -265,7 +265,7 @@ fn a_long_wait_for_a_state_is_reported_every_ten_minutes() {
             world.reply(call, Reply::Answers { answers, more: false, incomplete: false });
             times.extend(world.warnings.drain(..).filter(|warning| warning.contains(reason)).map(|_| seconds));
             world.event(Event::Updates(Vec::new()));
-            world.pass(retry_after);
+            world.advance(retry_after);
         }
         assert_eq!(times, [60, 660]);
     }

@@ -134,7 +134,9 @@ impl Agent {
             }
             Body::KillExecutor { token, .. } => {
                 let killed = self.executors.values_mut().filter(|executor| executor.identity.token == token);
-                killed.for_each(|executor| executor.has_exited = true);
+                for executor in killed {
+                    executor.has_exited = true;
+                }
             }
             Body::WipeVolume(volume) => self.inputs.push_back(Input::VolumeWiped { volume, gone: true }),
             Body::LookUpUser { name, for_master } => {

@@ -73,7 +73,7 @@ impl Connection {
     }
 
     /// Ends all streams and loses the delayed calls. Returns the streams.
-    pub(super) fn break_off(&mut self) -> Vec<ConnectionId> {
+    pub(super) fn break_streams(&mut self) -> Vec<ConnectionId> {
         let connections: Vec<ConnectionId> = self.streams.keys().copied().collect();
         for connection in &connections {
             self.end(*connection, broken());
@@ -138,7 +138,7 @@ impl Cluster {
             Ok(request) => {
                 let principal = Principal::anonymous();
                 let request = Box::new(request);
-                self.give(Input::Subscribe { connection, principal, request });
+                self.send_to_master(Input::Subscribe { connection, principal, request });
             }
         }
     }
@@ -148,7 +148,7 @@ impl Cluster {
         let found = self.connection.streams.iter().find(|(_, number)| **number == stream);
         if let Some((&connection, _)) = found {
             self.connection.streams.remove(&connection);
-            self.give(Input::SchedulerClosed { connection, too_slow: false });
+            self.send_to_master(Input::SchedulerClosed { connection, too_slow: false });
         }
     }
 
@@ -167,7 +167,7 @@ impl Cluster {
             return Err(Status::out_of_range("the request has more than 4 MiB"));
         }
         methods::serve(method, request, |session, body| {
-            match self.give(Input::Call {
+            match self.send_to_master(Input::Call {
                 call: CallId(0),
                 principal: Principal::anonymous(),
                 may_view: true,
@@ -211,8 +211,8 @@ impl Cluster {
     }
 
     fn close_streams(&mut self) {
-        for connection in self.connection.break_off() {
-            self.give(Input::SchedulerClosed { connection, too_slow: false });
+        for connection in self.connection.break_streams() {
+            self.send_to_master(Input::SchedulerClosed { connection, too_slow: false });
         }
     }
 }

@@ -74,8 +74,9 @@ impl Executor {
         }
         if let ToExecutor::Launch { tasks, .. } = &mut message {
             for TaskLaunch { task, .. } in tasks {
-                let duration = super::competitor::duration_of(task);
-                duration.into_iter().for_each(|time| Arc::make_mut(task).max_completion_time = Some(time));
+                if let Some(duration) = super::competitor::duration_of(task) {
+                    Arc::make_mut(task).max_completion_time = Some(duration);
+                }
             }
         }
         self.push(Input::FromAgent(message));

@@ -148,7 +148,7 @@ impl Cluster {
     fn allocate(&mut self) {
         let offers = self.offers.len();
         while self.idle_rounds < self.idle_rounds_max() && self.master.wants_allocation() {
-            self.give(Input::Allocate);
+            self.send_to_master(Input::Allocate);
         }
         self.idle_rounds += usize::from(self.offers.len() > offers || !self.environment.to_master.is_empty());
     }
@@ -159,12 +159,12 @@ impl Cluster {
 
     fn deliver_to_master(&mut self) {
         while let Some(input) = self.environment.to_master.pop_front() {
-            self.give(input);
+            self.send_to_master(input);
         }
     }
 
     /// Writes to the registry take no time, so all effects leave at once.
-    fn give(&mut self, input: Input) -> Option<Answer> {
+    fn send_to_master(&mut self, input: Input) -> Option<Answer> {
         let mut effects = Vec::new();
         let mut answer = None;
         self.master.handle(self.environment.now, input, &mut effects);
@@ -180,7 +180,7 @@ impl Cluster {
                 Body::CloseConnection(connection) => self.connection_of(connection).close(connection),
                 Body::Reply(_, reply) => answer = Some(Answer::Scheduler(reply)),
                 Body::OperatorReply(_, reply) => answer = Some(Answer::Operator(reply)),
-                Body::Changed(change) => self.note(change),
+                Body::Changed(change) => self.record_change(change),
                 // No epoch is ever higher than the leader's.
                 Body::EndTerm(_) => {}
             }
@@ -215,7 +215,7 @@ impl Cluster {
         }
     }
 
-    fn note(&mut self, change: Change) {
+    fn record_change(&mut self, change: Change) {
         match change {
             Change::Offer(id, offer) if !self.environment.is_competitor(&offer.framework) => self.offers.insert(id),
             Change::OfferRemoved(id) => self.offers.remove(&id),

@@ -110,8 +110,8 @@ impl Cluster {
         }
         // The old leader notices nothing.
         self.environment.to_master.clear();
-        self.connection.break_off();
-        self.as_standby(|cluster| cluster.connection.break_off());
+        self.connection.break_streams();
+        self.as_standby(|cluster| cluster.connection.break_streams());
         self.offers.clear();
         self.master = elect(Epoch(self.master.epoch().0 + 1), self.registry.clone(), self.environment.now);
         for hostname in connected {
@@ -151,7 +151,7 @@ impl Cluster {
     }
 
     fn operate(&mut self, body: OperatorCall) -> Result<(), InvalidStep> {
-        match self.give(Input::Operate { call: CallId(0), principal: Principal::anonymous(), body }) {
+        match self.send_to_master(Input::Operate { call: CallId(0), principal: Principal::anonymous(), body }) {
             Some(Answer::Operator(Err(refusal))) => Err(InvalidStep::Refused(refusal)),
             _ => Ok(()),
         }
