@@ -1,4 +1,4 @@
-//! How a framework is described and started.
+//! Configures and starts a framework.
 
 use crate::{
     Error, Handle, MasterAddress, Scheduler,
@@ -27,11 +27,11 @@ use tokio::sync::mpsc;
 #[derive(Debug)]
 pub struct Framework {
     pub(crate) config: Config,
-    /// Empty: nothing names a cluster.
+    /// The masters' addresses. The list is empty if no setting names a cluster.
     masters: Vec<MasterAddress>,
     pub(crate) id_store: Option<IdStore>,
     pub(crate) credential: Option<Credential>,
-    /// The incarnation was chosen, and not by the clock.
+    /// Whether the program set the incarnation. Otherwise it comes from the clock.
     pub(crate) has_explicit_incarnation: bool,
     pub(crate) handle: Handle,
     pub(crate) commands: mpsc::Receiver<Command>,
@@ -162,19 +162,19 @@ impl Builder {
         self
     }
 
-    /// Makes the framework's name a lasting one. The master finds or creates your framework of that name, so nobody
-    /// stores an id. While another scheduler of it is active, this one waits as a standby. The framework has a
-    /// [`crate::State`], and owns its reservations. This needs masters of 0.6 or later.
+    /// Identifies the framework by its name. The master finds or creates your framework of that name, so you need not
+    /// store an id. While another scheduler of the framework is active, this one waits as a standby. The framework has
+    /// a [`crate::State`], and owns its reservations. This needs masters of 0.6 or later.
     ///
-    /// With [`Builder::id_file`] too, the framework of that file gets the name.
+    /// If you also set [`Builder::id_file`], the existing framework in that file gets the name.
     #[must_use]
     pub fn named(mut self) -> Self {
         self.is_named = true;
         self
     }
 
-    /// Sets how long tasks keep running while no scheduler is connected. Default: one hour, or one year for a named
-    /// framework, whose state ends with it.
+    /// Sets how long tasks keep running while no scheduler is connected. Default: one hour. For a named framework the
+    /// default is one year, because the timeout also deletes its state.
     #[must_use]
     pub fn failover_timeout(mut self, timeout: Duration) -> Self {
         self.failover_timeout = Some(timeout);
@@ -217,8 +217,8 @@ impl Builder {
         self
     }
 
-    /// Asks for no offers of the reservations that your other schedulers have made. Use this if the scheduler takes
-    /// whatever it is offered. Operators' reservations are still offered.
+    /// Excludes the reservations of your other schedulers from this framework's offers. Use this if the scheduler uses
+    /// any resources that it is offered. Operators' reservations are still offered.
     #[must_use]
     pub fn skip_reservations(mut self) -> Self {
         self.skips_reservations = true;
@@ -232,8 +232,8 @@ impl Builder {
         self
     }
 
-    /// Sets what happens to the framework's tasks when their agent drains. With any other policy than the default, the
-    /// driver calls [`Scheduler::agent_notices`]. Default: the master kills the tasks, as masters before 0.3 always do.
+    /// Sets what happens to the framework's tasks when their agent drains. With any policy but the default, the driver
+    /// calls [`Scheduler::agent_notices`]. Default: the master kills the tasks. Masters before 0.3 always kill them.
     #[must_use]
     pub fn drain_policy(mut self, policy: DrainPolicy) -> Self {
         self.drain_policy = policy;
@@ -327,7 +327,7 @@ impl Builder {
         let config = Config {
             framework,
             cluster,
-            // A wall clock that was set back must not make the next scheduler the older one.
+            // The incarnation must grow even if the wall clock was set back.
             incarnation: self.incarnation.unwrap_or(now.max(stored_incarnation + 1)),
             wants: Wants { suppressed, constraints, credit: self.credit },
             small_offers: self.small_offers,
@@ -390,7 +390,7 @@ fn addresses(masters: &[MasterAddress]) -> Vec<String> {
     masters.iter().map(|master| master.as_str().to_owned()).collect()
 }
 
-/// The name of this machine, for people; empty where it is not to be had.
+/// This machine's hostname, for display. It is empty if it cannot be read.
 fn hostname() -> String {
     std::fs::read_to_string("/proc/sys/kernel/hostname").map(|name| name.trim().to_owned()).unwrap_or_default()
 }

@@ -6,10 +6,10 @@ use proffer_client::discovery::{DEFAULT_MASTER, Discovery, Source, Store, source
 use std::{fmt, str::FromStr};
 use tonic::transport::Channel;
 
-/// How much may be on its way in one stream; less would stop a busy one for a round trip.
+/// The HTTP/2 flow-control window, in bytes. A smaller one would stall a busy stream.
 const STREAM_WINDOW: u32 = 4 << 20;
 
-/// How the address of an election begins.
+/// The prefix of a ZooKeeper address.
 const ZOOKEEPER_SCHEME: &str = "zk://";
 
 /// The address of a master, `host:port`. With the feature `zookeeper`, it can also be the masters' ZooKeeper address,
@@ -17,7 +17,7 @@ const ZOOKEEPER_SCHEME: &str = "zk://";
 #[derive(Clone, Eq)]
 pub struct MasterAddress {
     text: String,
-    /// Where it comes from. None: the program has given it.
+    /// The setting that the address comes from. It is `None` if the program passed the address itself.
     source: Option<Source>,
 }
 
@@ -28,7 +28,7 @@ impl PartialEq for MasterAddress {
 }
 
 impl Default for MasterAddress {
-    /// Where a master listens if nobody says otherwise.
+    /// The address on which a master listens by default.
     fn default() -> Self {
         Self::given(DEFAULT_MASTER.to_owned())
     }
@@ -42,7 +42,7 @@ impl FromStr for MasterAddress {
         if text.starts_with(ZOOKEEPER_SCHEME) {
             return parse_election(text).map(Self::given).map_err(|message| Error::Election { message });
         }
-        // As browsers and Marathon's clients write it.
+        // Browsers and Marathon's clients write addresses as URLs.
         let text = text
             .strip_prefix("http://")
             .or_else(|| text.strip_prefix("https://"))
@@ -65,7 +65,8 @@ impl MasterAddress {
         Self { text, source: None }
     }
 
-    /// The masters that a command uses, if `option` is its `--master`. Empty: nothing names a cluster.
+    /// The masters that a command uses. `option` is the value of its `--master` flag. The list is empty if no setting
+    /// names a cluster.
     #[doc(hidden)]
     pub fn configured(option: Option<&str>) -> Result<Vec<Self>, Error> {
         let (list, source) = source::masters(option);
@@ -97,7 +98,7 @@ impl MasterAddress {
 }
 
 impl fmt::Display for MasterAddress {
-    /// For people: without a password.
+    /// Hides the password of a ZooKeeper address.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.is_elected(), self.text.rsplit_once('@')) {
             (true, Some((_, servers))) => f.pad(&format!("{ZOOKEEPER_SCHEME}***@{servers}")),

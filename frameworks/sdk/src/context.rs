@@ -1,4 +1,4 @@
-//! What a handler may do.
+//! The calls that a scheduler's handlers can make.
 
 use crate::{
     Acceptance, Handle, State, TaskInfo,
@@ -30,8 +30,8 @@ pub struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// The stored state of a [named](crate::Builder::named) framework. None until [`crate::Scheduler::subscribed`], and
-    /// for any other framework.
+    /// The stored state of a [named](crate::Builder::named) framework. Returns `None` before
+    /// [`crate::Scheduler::subscribed`], and for a framework that is not named.
     pub fn state(&mut self) -> Option<&mut State> {
         self.state.as_deref_mut()
     }
@@ -66,7 +66,8 @@ impl Context<'_> {
         self.accept_typed(acceptances.into_iter().map(Acceptance::into_typed).collect(), true);
     }
 
-    /// Accepts offers with the cores' own types. It is for the built-in frameworks, and may change in any release.
+    /// Accepts offers with Proffer's internal types. This method is for the built-in frameworks, and may change in any
+    /// release.
     #[doc(hidden)]
     pub fn accept_typed(&mut self, acceptances: Vec<scheduling::Acceptance>, all_or_nothing: bool) {
         self.calls.push(UserCall::Accept { acceptances, all_or_nothing });
@@ -120,20 +121,22 @@ impl Context<'_> {
         self.calls.push(UserCall::SetRoles(roles.into_iter().collect()));
     }
 
-    /// Says what the scheduler waits for, the most important first. The master keeps freed room for these demands, and
-    /// offers it once it is enough. So decline offers that are too small, and never hold them.
+    /// Tells the master which resources the scheduler waits for, the most important demand first. The master collects
+    /// freed resources for each demand, and offers them once they are enough. So decline offers that are too small, and
+    /// never hold them.
     ///
-    /// The list replaces the one before. Call this whenever it may have changed: the driver only sends changes, and
-    /// repeats the list for a new leader. Lower the counts when you launch tasks, and don't suppress offers meanwhile.
+    /// The list replaces the previous one. Call this whenever the list may have changed. The driver only sends changes,
+    /// and repeats the list for a new leader. Lower the counts when you launch tasks, and don't suppress offers while
+    /// you have demands.
     ///
     /// A list has at most 256 demands, with different ids. If it is invalid, the driver calls
-    /// [`crate::Scheduler::refused`], and the master keeps the list before.
+    /// [`crate::Scheduler::refused`], and the master keeps the previous list.
     pub fn set_demands(&mut self, demands: impl IntoIterator<Item = crate::Demand>) {
         self.calls.push(UserCall::SetDemands(demands.into_iter().collect()));
     }
 
-    /// From now on, the master calls [`crate::Scheduler::release`] if the framework has more than its fair share while
-    /// others wait.
+    /// Lets the master ask the scheduler to end tasks. From now on, the driver calls [`crate::Scheduler::release`] if
+    /// the framework has more than its fair share while other frameworks wait.
     pub fn release_on_request(&mut self) {
         self.calls.push(UserCall::ReleaseOnRequest);
     }
@@ -152,7 +155,7 @@ impl Context<'_> {
 
     /// Sends bytes to an executor. The message arrives at most once.
     pub fn send_message(&mut self, agent: AgentId, executor: ExecutorId, data: Vec<u8>) {
-        // Nobody waits for the answer.
+        // The driver ignores the answer to ticket 0.
         self.calls.push(UserCall::Ask { ticket: Ticket(0), question: Question::Message { agent, executor, data } });
     }
 
@@ -179,7 +182,7 @@ impl Context<'_> {
             .push(UserCall::Ask { ticket: UNRESERVE_TICKET, question: Question::Unreserve { agent, reservation } });
     }
 
-    /// Changes a running task. It is for the built-in frameworks, and may change in any release.
+    /// Changes a running task. This method is for the built-in frameworks, and may change in any release.
     #[doc(hidden)]
     pub fn control_task(&mut self, agent: AgentId, control: TaskControl) {
         self.calls.push(UserCall::Ask { ticket: Ticket(0), question: Question::ControlTask { agent, control } });

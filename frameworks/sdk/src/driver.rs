@@ -28,16 +28,16 @@ use tokio::{
 };
 use tonic::transport::Channel;
 
-/// Inputs taken at once. What they cause leaves together: larger batches make fewer and larger calls.
+/// The maximum number of inputs in a batch. The calls of a batch are merged, so larger batches need fewer calls.
 const BATCH_MAX: usize = 256;
-/// How long a stream waits for somebody to lead; less than the session waits for the stream.
+/// How long the driver looks for a leader. This is shorter than the session's timeout for a subscription.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(8);
-/// Inputs that may wait; then the event stream waits, and the master sees a slow reader.
+/// The maximum number of queued inputs. When the queue is full, the driver stops reading the event stream.
 const INPUTS_MAX: usize = 1024;
-/// How long a batch rests, so that the runtime can send a KeepAlive.
+/// How long a batch pauses so that the runtime can send a KeepAlive.
 const KEEP_ALIVE_PAUSE: Duration = Duration::from_millis(10);
 
-/// Who leads, for a stream that waits for it.
+/// The result of the search for the leader, with the subscription that waits for it.
 struct LeaderLookup {
     stream: StreamId,
     subscribe: Box<Subscribe>,
@@ -60,7 +60,7 @@ pub(crate) struct Driver<'a, S> {
     discovery: Discovery,
     /// The addresses that the user gave.
     configured_masters: Vec<String>,
-    /// A stream that waits until somebody leads.
+    /// The stream that will be opened once the leader is found.
     awaiting_leader: Option<StreamId>,
     lookup_sender: mpsc::Sender<LeaderLookup>,
     background: JoinSet<()>,
@@ -81,7 +81,8 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         let is_named = config.by_name;
         let stored_id = config.framework.id.clone();
         if let (Some(id_store), Some(framework), Some(cluster)) = (&id_store, &config.framework.id, &config.cluster) {
-            // Before anybody hears of this scheduler: the next one has to be of a higher incarnation.
+            // The incarnation is stored before any master sees it, so that the next scheduler always picks a higher
+            // one.
             id_store.write(&Identity { framework: framework.clone(), cluster: cluster.clone(), incarnation }).await?;
         }
         let configured_masters: Vec<MasterAddress> =
@@ -109,7 +110,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         driver.handlers.stores_id = is_named || driver.id_store.is_some();
         let mut batch = vec![Input::Start];
         let mut command_batch = Vec::new();
-        // One timer for all turns: moving it to a later time takes no lock and wakes no thread, unlike a new one.
+        // The loop reuses one timer. Unlike creating a timer, postponing one takes no lock and wakes no thread.
         let mut timer = pin!(tokio::time::sleep_until(driver.started));
         loop {
             for command in command_batch.drain(..) {
@@ -140,12 +141,12 @@ impl<'a, S: Scheduler> Driver<'a, S> {
 
     fn moment(&self) -> Moment {
         let now = self.handlers.timers.now();
-        // Random enough for pauses, and needs no library and no system call.
+        // This hash is random enough for jitter, and needs no library or system call.
         let random = RandomState::new().hash_one(now);
         Moment { now, jitter_permille: (random % 1001) as u16 }
     }
 
-    /// Handles inputs and all that follows at once; the end if there is one.
+    /// Handles a batch of inputs and the scheduler's reactions. Returns the driver's result if the session has ended.
     async fn handle_batch(&mut self, batch: impl Iterator<Item = Input>) -> Result<Option<Result<(), Error>>, Error> {
         let moment = self.moment();
         for input in batch {
@@ -206,7 +207,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         }
     }
 
-    /// Many slow handlers in one batch must not look like a dead scheduler.
+    /// Sends a KeepAlive if one is due. Otherwise a batch with many slow handlers would look like a dead scheduler.
     async fn keep_alive(&mut self) {
         if !self.is_named {
             return;
@@ -214,13 +215,14 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         for effect in self.session.keep_alive(self.handlers.timers.now()) {
             if let Effect::Call { call, session, body } = effect {
                 self.call(call, session, body);
-                // With a runtime of one thread, the call only leaves while the driver waits.
+                // On a single-threaded runtime, the call is only sent while the driver waits.
                 tokio::time::sleep(KEEP_ALIVE_PAUSE).await;
             }
         }
     }
 
-    /// Looks for the leader, where the stream is then opened. `master` is a given address or a known leader.
+    /// Starts to look for the leader, in order to open the stream there. `master` is a configured address or a known
+    /// leader.
     fn open(&mut self, stream: StreamId, master: &str, subscribe: Subscribe) {
         self.streams.clear();
         self.awaiting_leader = Some(stream);
@@ -230,7 +232,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         let inputs = self.inputs.clone();
         let task = self.background.spawn(async move {
             let leader = find_leader(&discovery, stream, &inputs).await;
-            // Without a driver nobody is interested.
+            // Sending only fails if the driver has stopped.
             let _ = lookup_sender.send(LeaderLookup { stream, subscribe: Box::new(subscribe), leader }).await;
         });
         self.streams.insert(stream, task);

@@ -1,19 +1,19 @@
-//! Following the masters' election, where ZooKeeper keeps it: with the feature `zookeeper`.
+//! Follows the masters' election in ZooKeeper. This needs the feature `zookeeper`.
 
 use crate::MasterAddress;
 use proffer_client::discovery::Election;
 
-/// The election that an address names. None: it names a master.
+/// The election at a ZooKeeper address. Returns `None` for the address of a master.
 #[cfg(feature = "zookeeper")]
 pub(crate) fn named_by(address: &MasterAddress) -> Option<Election> {
     use std::{
         sync::{Arc, OnceLock},
         time::Duration,
     };
-    /// How long ZooKeeper may take before the reason is reported.
+    /// After this long without a leader from ZooKeeper, the detector reports the reason.
     const REPORT_AFTER: Duration = Duration::from_secs(2);
     let address: coordination::Address = address.as_str().parse().ok().filter(|_| address.is_elected())?;
-    // A detector needs a runtime, which a client may not have yet.
+    // The detector is created on first use, because it needs an async runtime, which may not exist yet.
     let shared = OnceLock::new();
     Some(Arc::new(move || {
         let detector = Arc::clone(shared.get_or_init(|| coordination::Detector::shared(address.clone())));
@@ -21,7 +21,7 @@ pub(crate) fn named_by(address: &MasterAddress) -> Option<Election> {
     }))
 }
 
-/// No address can name an election.
+/// Without the feature `zookeeper`, no address names an election.
 #[cfg(not(feature = "zookeeper"))]
 pub(crate) const fn named_by(_: &MasterAddress) -> Option<Election> {
     None

@@ -14,15 +14,15 @@ pub enum Error {
     /// A master's address is invalid.
     #[error("master {address:?} is not an address such as 127.0.0.1:5050: {message}")]
     Address {
-        /// The address.
+        /// The invalid address.
         address: String,
-        /// What is wrong with it.
+        /// What is wrong with the address.
         message: String,
     },
     /// The masters' ZooKeeper address is invalid.
     #[error("master zk://...: {message}")]
     Election {
-        /// What is wrong with it.
+        /// What is wrong with the address.
         message: String,
     },
     /// The file with the framework's id cannot be used.
@@ -30,7 +30,7 @@ pub enum Error {
     IdFile {
         /// The file's path.
         path: PathBuf,
-        /// Why.
+        /// The I/O error.
         #[source]
         source: io::Error,
     },
@@ -39,13 +39,13 @@ pub enum Error {
     IdFileContent {
         /// The file's path.
         path: PathBuf,
-        /// What is wrong with it.
+        /// What is wrong with the content.
         message: String,
     },
     /// The ZooKeeper address for the framework's id is invalid.
     #[error("invalid address for the id in ZooKeeper: {message}")]
     IdAddress {
-        /// What is wrong with it.
+        /// What is wrong with the address.
         message: String,
     },
     /// The ZooKeeper node with the framework's id cannot be used.

@@ -1,4 +1,4 @@
-//! What other tasks may do.
+//! Controls a driver from outside the scheduler's handlers.
 
 use crate::{Error, Unanswered};
 use framework_core::{Question, UserCall};
@@ -9,7 +9,7 @@ use proto_types::{
 use std::sync::{Arc, OnceLock};
 use tokio::sync::{mpsc, oneshot};
 
-/// How many commands may wait for the driver; whoever sends more waits.
+/// The maximum number of queued commands. When the queue is full, senders wait.
 pub(crate) const COMMANDS_MAX: usize = 1024;
 
 /// Controls a driver from other async tasks. Cheap to clone.
@@ -19,7 +19,7 @@ pub struct Handle {
     superseded_by: Arc<OnceLock<u64>>,
 }
 
-/// Something asked from outside the handlers.
+/// A request from a [`Handle`] to the driver.
 #[derive(Debug)]
 pub(crate) enum Command {
     Call(UserCall),
@@ -39,10 +39,10 @@ impl Handle {
         self.superseded_by.get().copied()
     }
 
-    /// The master refused this scheduler in favour of one of this incarnation.
+    /// Records the incarnation of the scheduler that has taken over.
     pub(crate) fn set_superseded_by(&self, by: Option<u64>) {
         if let Some(by) = by {
-            // The first refusal ended the session, so there is no other.
+            // The value is only set once, because the first refusal ends the session.
             let _ = self.superseded_by.set(by);
         }
     }
@@ -118,7 +118,7 @@ impl Handle {
         self.ask(Question::Stored).await.map(drop)
     }
 
-    /// Releases a reservation and deletes the data on its volumes. A named framework must destroy these first.
+    /// Releases a reservation and deletes the data on its volumes. A named framework must destroy the volumes first.
     ///
     /// # Errors
     /// The master refused, for example because a task uses the reservation, or the driver has stopped.

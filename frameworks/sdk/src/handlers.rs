@@ -10,7 +10,7 @@ use proto_types::{SchedulerEvent, TaskId, scheduling::Reply, time::Monotonic};
 use std::collections::HashMap;
 use tokio::sync::oneshot;
 
-/// The ticket of the question whether the next task of a [`crate::TaskQueue`] can ever run.
+/// The ticket with which a [`crate::TaskQueue`] asks whether its next task can ever run.
 pub(crate) const QUEUE_TICKET: Ticket = Ticket(u64::MAX);
 
 /// The tickets of a [`Context`]'s calls whose refusals go to [`Scheduler::refused`].
@@ -27,7 +27,7 @@ pub(crate) struct Handlers {
     pub(crate) stores_id: bool,
     /// The masters' addresses, for messages.
     masters: String,
-    /// Whether a subscription stands, or stood when the scheduler last heard of it.
+    /// Whether the scheduler is subscribed, according to the last event that it got.
     subscribed: bool,
     /// Whether the scheduler got an event or a timer since the last [`Scheduler::after_events`].
     has_delivered: bool,
@@ -112,7 +112,7 @@ impl Handlers {
 
     pub(crate) fn answer(&mut self, scheduler: &mut impl Scheduler, ticket: Ticket, result: Result<Reply, Unanswered>) {
         if let Some(answer) = self.answers.remove(&ticket) {
-            // Whoever asked may have gone.
+            // The caller may have stopped waiting.
             let _ = answer.send(result);
             return;
         }
@@ -170,7 +170,7 @@ impl Handlers {
         }
     }
 
-    /// What [`crate::Framework::run`] returns.
+    /// Converts the session's outcome into the result of [`crate::Framework::run`].
     pub(crate) fn end(&self, outcome: Outcome) -> Result<(), Error> {
         match outcome {
             Outcome::Asked | Outcome::TornDown => Ok(()),

@@ -1,4 +1,4 @@
-//! Who a framework is, kept in a file or, with the feature `zookeeper`, in ZooKeeper, for its next scheduler.
+//! Stores a framework's identity for its next scheduler, in a file or in ZooKeeper.
 
 use crate::Error;
 use proffer_proto::storage::v1;
@@ -13,12 +13,12 @@ use std::{
 /// The format that this version writes, and the highest it reads.
 const FORMAT: u32 = 1;
 
-/// Who a framework is.
+/// The ids that a scheduler needs to take over a framework.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Identity {
     pub(crate) framework: FrameworkId,
     pub(crate) cluster: ClusterId,
-    /// Of the last scheduler.
+    /// The incarnation of the last scheduler.
     pub(crate) incarnation: u64,
 }
 
@@ -31,7 +31,7 @@ pub(crate) enum IdStore {
 }
 
 impl IdStore {
-    /// Who the framework is, where only asking over the network tells; none: it is not kept, or was read before.
+    /// Reads the identity from ZooKeeper. Returns `None` for a file, because the builder has already read it.
     pub(crate) async fn read_remote(&self) -> Result<Option<Identity>, Error> {
         match self {
             Self::File(_) => Ok(None),
@@ -40,7 +40,7 @@ impl IdStore {
         }
     }
 
-    /// Keeps it; after this it outlives the machine.
+    /// Stores the identity. Once this returns, the identity survives a crash of the machine.
     pub(crate) async fn write(&self, identity: &Identity) -> Result<(), Error> {
         match self {
             Self::File(file) => file.write(identity),
@@ -60,7 +60,7 @@ impl IdStore {
     }
 }
 
-/// A node of ZooKeeper that keeps it.
+/// A ZooKeeper node that stores the identity.
 #[cfg(feature = "zookeeper")]
 #[derive(Debug, Clone)]
 pub(crate) struct IdNode(coordination::Node);
@@ -79,7 +79,7 @@ impl IdNode {
     }
 }
 
-/// A file that keeps it.
+/// A file that stores the identity.
 #[derive(Debug, Clone)]
 pub(crate) struct IdFile {
     path: PathBuf,
@@ -90,7 +90,7 @@ impl IdFile {
         Self { path }
     }
 
-    /// Who the framework is; none if there is no such file yet.
+    /// Reads the identity. Returns `None` if the file does not exist.
     pub(crate) fn read(&self) -> Result<Option<Identity>, Error> {
         let bytes = match fs::read(&self.path) {
             Ok(bytes) => bytes,
@@ -100,7 +100,7 @@ impl IdFile {
         decode(&bytes).map(Some).map_err(|message| Error::IdFileContent { path: self.path.clone(), message })
     }
 
-    /// Keeps it; after this returns it outlives the machine.
+    /// Stores the identity. Once this returns, the identity survives a crash of the machine.
     pub(crate) fn write(&self, identity: &Identity) -> Result<(), Error> {
         replace(&self.path, &encode(identity)).map_err(|source| Error::IdFile { path: self.path.clone(), source })
     }
@@ -133,7 +133,7 @@ fn decode(bytes: &[u8]) -> Result<Identity, String> {
     Ok(Identity { framework, cluster, incarnation: stored.incarnation })
 }
 
-/// Writes a file as a whole: a reader sees the old content or the new.
+/// Replaces a file atomically, so that a reader sees either the old content or the new one.
 fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let mut name = path.file_name().unwrap_or_default().to_os_string();

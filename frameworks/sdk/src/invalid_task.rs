@@ -8,9 +8,9 @@ pub enum InvalidTask {
     /// The id is invalid.
     #[error("task id {id:?}")]
     Id {
-        /// The id.
+        /// The invalid id.
         id: String,
-        /// What is wrong with it.
+        /// What is wrong with the id.
         #[source]
         source: InvalidId,
     },
@@ -20,7 +20,7 @@ pub enum InvalidTask {
     Amount {
         /// The name of the resource or field.
         name: &'static str,
-        /// The amount, and what is wrong with it if that is not obvious.
+        /// The amount. The reason follows in parentheses unless it is obvious.
         value: String,
     },
     /// A port range ends before it begins.
@@ -37,7 +37,7 @@ fn amount_message(name: &str, value: &str) -> String {
     format!("{name}: {value} is not an amount")
 }
 
-/// The first amount that nobody can mean.
+/// Returns an error for the first amount that must be a mistake, such as half a GPU.
 pub(crate) fn implausible_amount(resources: &Resources) -> Option<InvalidTask> {
     resources.iter().find_map(|resource| {
         let Value::Scalar(amount) = resource.value else { return None };

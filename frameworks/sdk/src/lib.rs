@@ -81,10 +81,10 @@ pub use proto_types::{
     time::Wall,
 };
 
-// The name in 0.2.
+// Version 0.2 used this name.
 #[doc(hidden)]
 pub use ErrorChain as Trouble;
 
-// Exported in 0.4.
+// Version 0.4 exported this type.
 #[doc(hidden)]
 pub use framework_core::Chains;

@@ -7,13 +7,14 @@ use nix::{
 use proto_types::Login;
 use std::sync::LazyLock;
 
-/// The Unix id, group and umask that this process had at the first call.
+/// Returns the Unix user id, group and umask of this process. The values are read once, at the first call.
 #[must_use]
 pub fn own_login() -> Login {
     static OWN: LazyLock<Login> = LazyLock::new(|| {
         let uid = Uid::effective();
         let gid = Gid::effective();
-        // A user without an entry, as in many containers, has not chosen the group.
+        // The group only counts if it differs from the user's primary group. In many containers, the user has no
+        // account to compare with.
         let is_chosen = User::from_uid(uid).ok().flatten().is_some_and(|user| user.gid != gid);
         // Setting the umask is the only portable way to read it. Other threads get a strict one meanwhile.
         let mask = umask(Mode::S_IRWXG | Mode::S_IRWXO);

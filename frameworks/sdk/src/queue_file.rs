@@ -1,7 +1,7 @@
 //! The file of a [`crate::TaskQueue`].
 //!
-//! Each line is a record whose fields are separated by tabs. An empty line ends each write, so that a crash in the middle
-//! of one leaves none of its records.
+//! Each line is a record whose fields are separated by tabs. An empty line ends each write, so that the reader can
+//! ignore a write that a crash interrupted.
 
 use crate::{AgentId, TaskId, TaskInfo};
 use nix::{
@@ -30,34 +30,36 @@ pub(crate) struct QueueFile {
     records: String,
     ids: HashSet<TaskId>,
     size: u64,
-    /// The same without an interrupted write.
+    /// The file's size up to the end of its last complete write.
     complete_size: u64,
 }
 
-/// What a file has.
+/// The content of a queue's file.
 #[derive(Default)]
 pub(crate) struct Stored {
-    /// In the order of their pushes. None: it has ended.
+    /// The tasks in the order in which they were pushed. An ended task is `None`.
     pub(crate) tasks: Vec<Option<StoredTask>>,
     pub(crate) launches: HashSet<TaskId>,
     positions: HashMap<TaskId, usize>,
 }
 
 pub(crate) struct StoredTask {
-    /// It is not checked yet, because a queue takes invalid tasks too.
+    /// The task is not validated yet, because a queue also accepts invalid tasks.
     pub(crate) task: v1::TaskInfo,
     pub(crate) launches: u32,
-    /// The id and the agent of its last launch. None: it waits.
+    /// The id and the agent of the task's last launch. It is `None` while the task waits.
     pub(crate) launch: Option<(TaskId, AgentId)>,
     pub(crate) follows: Option<TaskId>,
 }
 
-/// Each launch after an accepted one needs a new id. None: the id would be too long.
+/// The id of a task's launch with this number. Each launch after an accepted one needs a new id. Returns `None` if the
+/// id would be too long.
 pub(crate) fn launch_id(task: &TaskId, launches: u32) -> Option<TaskId> {
     if launches == 1 { Some(task.clone()) } else { TaskId::new(format!("{task}.launch-{launches}")).ok() }
 }
 
-/// Keeps other processes out. A second scheduler would end the first one, and then fail on the records that it has missed.
+/// Locks the file against other processes. A second scheduler would supersede the first one, and then fail because it
+/// has missed that one's last records.
 fn lock(file: &File, path: &Path) -> io::Result<()> {
     let whole =
         libc::flock { l_type: libc::F_WRLCK as _, l_whence: libc::SEEK_SET as _, l_start: 0, l_len: 0, l_pid: 0 };
@@ -72,7 +74,7 @@ fn lock(file: &File, path: &Path) -> io::Result<()> {
 }
 
 impl Stored {
-    /// None: the record is invalid.
+    /// Applies one record. Returns `None` if the record is invalid.
     fn replay(&mut self, line: &str) -> Option<()> {
         let fields: Vec<&str> = line.split('\t').collect();
         if let ["push", hex] = fields[..] {
@@ -102,7 +104,7 @@ impl Stored {
 }
 
 impl QueueFile {
-    /// A missing file is created.
+    /// Opens, locks and reads the file. It creates the file if necessary.
     pub(crate) fn open(path: &Path) -> io::Result<(Self, Stored)> {
         let path = std::path::absolute(path)?;
         let mut file =
@@ -129,7 +131,7 @@ impl QueueFile {
         &self.path
     }
 
-    /// Returns whether the task's id is new.
+    /// Records a task unless its id was pushed before. Returns whether the id is new.
     pub(crate) fn push(&mut self, task: &TaskInfo) -> bool {
         let is_new = self.ids.insert(task.id.clone());
         if is_new {
@@ -146,7 +148,7 @@ impl QueueFile {
         self.records.extend([&fields.join("\t"), "\n"]);
     }
 
-    /// Returns when the records would survive a crash of the machine.
+    /// Appends the collected records, and waits until they are on disk.
     pub(crate) fn write(&mut self) -> io::Result<()> {
         if self.records.is_empty() {
             return Ok(());

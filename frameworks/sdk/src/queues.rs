@@ -1,4 +1,4 @@
-//! Combines what the [`crate::TaskQueue`]s of one scheduler wait for, because demands and offers belong to all of them.
+//! Combines the demands of all [`crate::TaskQueue`]s of one scheduler, because they share its demands and offers.
 
 use crate::{Context, Demand, Resources};
 use std::sync::{Arc, Weak};
@@ -8,7 +8,7 @@ type Waiting = (Resources, usize);
 
 #[derive(Debug, Default)]
 pub(crate) struct Queues {
-    /// Each queue owns the other end of its pointer, so a dropped one leaves the list.
+    /// The queues and their waiting tasks. The weak pointer shows when a queue was dropped.
     members: Vec<(Weak<()>, Option<Waiting>)>,
     is_suppressed: bool,
     /// Whether the scheduler has tasks outside its queues. It needs offers to replace them.
@@ -16,7 +16,8 @@ pub(crate) struct Queues {
 }
 
 impl Context<'_> {
-    /// Tells the master what all queues wait for, after one has changed.
+    /// Records one queue's waiting tasks, and sets the demands of all queues. Offers are suppressed while none are
+    /// needed.
     pub(crate) fn update_demands(&mut self, queue: &Arc<()>, waiting: Option<Waiting>) {
         let members = &mut self.queues.members;
         let own = Arc::downgrade(queue);

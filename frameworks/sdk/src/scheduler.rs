@@ -1,4 +1,4 @@
-//! What a framework's author writes.
+//! The trait that a framework's scheduler implements.
 
 use crate::{Context, OfferDetails, ReleaseRequest};
 use proto_types::{
@@ -17,9 +17,9 @@ pub trait Scheduler: Send {
     /// reconciles all tasks. Any changes arrive as updates. A named framework has its [`Context::state`] from here on.
     fn subscribed(&mut self, context: &mut Context<'_>, framework: &FrameworkId, resumed: bool) {}
 
-    /// Every task has a known state: those that the master has, and those that [`Scheduler::subscribed`] has asked
-    /// about. A new leader first waits for its agents. The driver calls this once after each subscription that was not
-    /// resumed. Decide here which tasks to replace or to stop.
+    /// The reconciliation is complete. The scheduler has the state of every task that the master knows, and of every
+    /// task that it asked about in [`Scheduler::subscribed`]. A new leader first waits for its agents. The driver calls
+    /// this once after each subscription that was not resumed. Decide here which tasks to replace or to stop.
     fn reconciled(&mut self, context: &mut Context<'_>) {}
 
     /// Another scheduler of the named framework is active. [`Scheduler::subscribed`] follows when this one takes over. By
@@ -38,11 +38,12 @@ pub trait Scheduler: Send {
     /// New offers have arrived. If you neither accept nor decline an offer, you hold it until the master rescinds it.
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>);
 
-    /// Some offers in the next call of [`Scheduler::offers`] have kept room, a time limit or running executors.
+    /// Gives details of some offers in the next call of [`Scheduler::offers`]: resources that the master kept for a
+    /// demand, time limits and running executors.
     fn offer_details(&mut self, context: &mut Context<'_>, details: Vec<OfferDetails>) {}
 
-    /// End these tasks as soon as that loses no work. The list replaces the one before. The driver only calls this after
-    /// [`Context::release_on_request`].
+    /// The master asks the scheduler to end these tasks as soon as that loses no work. The list replaces the previous
+    /// one. The driver only calls this after [`Context::release_on_request`].
     fn release(&mut self, context: &mut Context<'_>, requests: Vec<ReleaseRequest>) {}
 
     /// The master of this subscription is older than 0.4, so [`Context::set_demands`] has no effect.
@@ -85,7 +86,7 @@ pub trait Scheduler: Send {
     /// A timer from [`Context::after`] has expired.
     fn timer(&mut self, context: &mut Context<'_>, token: u64) {}
 
-    /// Somebody called [`crate::Handle::wake`].
+    /// The program has called [`crate::Handle::wake`].
     fn woken(&mut self, context: &mut Context<'_>) {}
 }
 

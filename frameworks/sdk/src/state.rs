@@ -5,11 +5,11 @@ use std::{ops::Bound, sync::Arc};
 
 /// The keys and values that the master stores for a [named](crate::Builder::named) framework.
 ///
-/// Reads are local, and show your changes at once. The changes of one batch of events are stored together, before any
-/// call or acknowledgement of that batch leaves. If the master refuses them, nothing of the batch leaves, and
-/// [`crate::Framework::run`] returns the refusal.
+/// Reads are local, and show your changes at once. The master stores the changes of one batch of events together,
+/// before the driver sends any call or acknowledgement of that batch. If the master refuses the changes, the driver
+/// sends nothing of the batch, and [`crate::Framework::run`] returns the refusal.
 ///
-/// A key has 1 to 256 bytes, and a value at most 512 KiB. All together may have [`State::BYTES_MAX`].
+/// A key has 1 to 256 bytes, and a value at most 512 KiB. The whole state is limited to [`State::BYTES_MAX`].
 #[derive(Debug)]
 pub struct State {
     entries: Entries,
@@ -46,7 +46,7 @@ impl State {
         self.set(key, None);
     }
 
-    /// The size of all entries. Each counts with its key, its value and 32 bytes.
+    /// The size of all entries, in bytes. Each entry counts as its key and its value, plus 32 bytes.
     #[must_use]
     pub const fn bytes(&self) -> u64 {
         self.entries.bytes()

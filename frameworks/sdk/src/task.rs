@@ -1,4 +1,4 @@
-//! Describing tasks.
+//! Builds the descriptions of tasks.
 
 mod amounts;
 mod container;
@@ -99,7 +99,8 @@ impl TaskBuilder {
         self
     }
 
-    /// Sets an environment variable. A method such as [`Self::keep_output`] replaces the variable that is its old form.
+    /// Sets an environment variable. Methods such as [`Self::keep_output`] override the variable that older versions
+    /// used for the same setting.
     #[must_use]
     pub fn env(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.command.environment.insert(name.into(), value.into());
@@ -134,7 +135,7 @@ impl TaskBuilder {
         self.directory(Directory { source: DirectorySource::Volume(volume), path: path.into(), read_only: false })
     }
 
-    /// Gives the task a volume, a directory of its agent, or one that it shares with the framework's other tasks there.
+    /// Mounts a volume, a directory of the agent, or a directory that the framework's tasks on that agent share.
     #[must_use]
     pub fn directory(mut self, directory: Directory) -> Self {
         self.command.directories.push(directory);
@@ -263,8 +264,8 @@ impl TaskBuilder {
         self.label(SUCCESSOR_OF, first.as_str())
     }
 
-    /// Gives the task one core per CPU that no other such task gets. It needs a whole number of CPUs, or all CPUs of its
-    /// agent. Default: it runs on all cores.
+    /// Pins the task to one core per CPU. No other pinned task gets these cores. The task must request a whole number
+    /// of CPUs, or all CPUs of its agent. Default: the task runs on all cores.
     #[must_use]
     pub fn exclusive_cores(mut self) -> Self {
         self.exclusive_cores = true;
@@ -287,31 +288,33 @@ impl TaskBuilder {
         self
     }
 
-    /// Gives a process that runs as an account that account's home, and the group and umask of a login such as
-    /// [`own_login`](crate::own_login). Default: the sandbox, the account's own group, and 022.
+    /// If the task is a process under a user's account, it gets that account's home directory, and the group and umask
+    /// of this login. See [`own_login`](crate::own_login). Default: the sandbox as its home, the account's own group,
+    /// and umask 022.
     #[must_use]
     pub fn login(mut self, login: Login) -> Self {
         self.login = Some(login);
         self
     }
 
-    /// Gives a task without a container its own IPC namespace and `/dev/shm`. The agent must run as root. Default: it uses
-    /// those of the agent's machine.
+    /// Gives a task without a container its own IPC namespace and `/dev/shm`. The agent must run as root. Default: the
+    /// task shares both with the agent's machine.
     #[must_use]
     pub fn private_ipc(mut self, ipc: PrivateIpc) -> Self {
         self.private_ipc = Some(ipc);
         self
     }
 
-    /// Sets how many MiB the agent keeps of each of stdout and stderr, at least 1. Default: the agent's setting.
+    /// Sets how many MiB of stdout, and how many of stderr, the agent keeps. The minimum is 1. Default: the agent's
+    /// setting.
     #[must_use]
     pub fn keep_output(mut self, mebibytes: u32) -> Self {
         self.keep_output_mib = Some(mebibytes);
         self
     }
 
-    /// After the task ends, the master keeps its resources for a replacement for up to this long, at most 10 minutes.
-    /// Default: they are free at once.
+    /// Makes the master keep the task's resources for a replacement, for up to this long after the task ends. The
+    /// maximum is 10 minutes. Default: the resources are freed at once.
     #[must_use]
     pub fn keep_place(mut self, time: Duration) -> Self {
         if time > TaskOptions::KEEP_PLACE_MAX {
@@ -322,15 +325,16 @@ impl TaskBuilder {
         self
     }
 
-    /// Names the demand that the task serves. It then uses up that demand's kept room, whatever its size, and no other's.
-    /// Default: the master goes by the task's size.
+    /// Names the demand that the task serves. Whatever its size, the task then only uses up the resources that the
+    /// master has kept for that demand. Default: the master picks the demand by the task's size.
     #[must_use]
     pub fn demand_id(mut self, id: impl Into<String>) -> Self {
         self.demand_id = Some(id.into());
         self
     }
 
-    /// Sets the most cpus that the task may use, at least those that it requests. Default: all idle ones.
+    /// Sets the maximum number of CPUs that the task may use. The limit must not be below its request. Default: all
+    /// idle CPUs.
     #[must_use]
     pub fn cpus_limit(mut self, cpus: f64) -> Self {
         self.limits.cpus = self.limit("cpus_limit", cpus);
@@ -351,7 +355,8 @@ impl TaskBuilder {
         self.label(OWNER_LABEL, user)
     }
 
-    /// Names the task's app or pod, such as `/shop/web`. Whoever may deploy there may see the task and read its files.
+    /// Names the task's app or pod, such as `/shop/web`. Users who may deploy to that path may see the task and read
+    /// its files.
     #[must_use]
     pub fn app_id(self, id: impl Into<String>) -> Self {
         self.label(PATH_LABEL, id)

@@ -17,7 +17,7 @@ use std::{
     time::Duration,
 };
 
-/// How often the master is asked whether the next task can ever run, while it fits no offer.
+/// While the next task fits no offer, the queue asks the master at this interval whether the task can ever run.
 const EXPLAIN_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Tasks are added to a launch up to this size in bytes, which is well below the limit of an Accept.
@@ -29,45 +29,47 @@ const LAUNCH_BYTES_MAX: usize = 1 << 20;
 /// their resources return to the master, so other frameworks keep their share. If an agent is lost, a successor may run
 /// twice. So a queue with a file uses none.
 ///
-/// Call the four methods that have the names of a [`crate::Scheduler`]'s handlers from these handlers. If you
-/// acknowledge updates yourself, acknowledge those that you pass in.
+/// Call [`Self::offers`], [`Self::update`], [`Self::rejected`] and [`Self::after_events`] from the
+/// [`crate::Scheduler`]'s handlers of the same names. With explicit acknowledgements, you must still acknowledge the
+/// updates that you pass to the queue.
 #[derive(Debug, Default)]
 pub struct TaskQueue {
     waiting: VecDeque<Entry>,
     /// How many tasks of each size wait.
     sizes: HashMap<Resources, usize>,
-    /// By the id of the launch.
+    /// The launched tasks, by the id of their launch.
     launched: HashMap<TaskId, Entry>,
     /// The launches that the queue has killed, until they end. Their updates are not passed on.
     killed: HashSet<TaskId>,
     chains: Chains,
-    /// Stands for this queue among those of its scheduler.
+    /// Identifies this queue among the queues of its scheduler.
     identity: Arc<()>,
-    /// The last size that the master was asked about, and when.
+    /// The last task size that the queue asked the master about, and the time of that question.
     explained: Option<(Resources, Duration)>,
     file: Option<QueueFile>,
     has_warned_of_id: bool,
     skips_size_warning: bool,
-    /// The launches of earlier schedulers that are over for the queue.
+    /// The launches of earlier schedulers that the queue no longer tracks. It kills any that turn out to be active.
     given_up: HashSet<TaskId>,
-    /// Their other launches, until the master is asked about them.
+    /// The queries for the active launches of earlier schedulers. The next batch sends them.
     unreconciled: Vec<Query>,
     /// The stored tasks that have not been pushed again yet.
     restored: HashSet<TaskId>,
-    /// Their new descriptions, until the entries get them.
+    /// The new descriptions of stored tasks that were pushed again. They are not applied to the entries yet.
     corrections: HashMap<TaskId, TaskInfo>,
 }
 
 #[derive(Debug)]
 struct Entry {
     task: TaskInfo,
-    /// The number of ids that its launches have used up.
+    /// The number of ids that the task's launches have used up.
     launches: u32,
     reuses_id: bool,
-    /// The first task of its chain, if it is a successor.
+    /// The first task of the chain, if this task is a successor.
     follows: Option<TaskId>,
     has_run: bool,
-    /// Whether an earlier scheduler has stored its launch, and may have crashed before it was sent.
+    /// Whether an earlier scheduler stored the task's launch. That scheduler may have crashed before it sent the
+    /// launch.
     is_restored: bool,
 }
 
@@ -79,7 +81,7 @@ struct Launch {
 }
 
 impl Launch {
-    /// Counts a task's size, and returns whether it fits. The first one always does.
+    /// Adds a task's encoded size to the launch, and returns whether the task fits. The first task always fits.
     fn admits(&mut self, task: &TaskInfo) -> bool {
         self.bytes += task.clone().into_typed().weight();
         self.tasks.is_empty() || self.bytes <= LAUNCH_BYTES_MAX
@@ -91,7 +93,8 @@ impl Entry {
         launch_id(&self.task.id, self.launches + 1)
     }
 
-    /// Frees the id of its launch, which the scheduler may have stored. Returns whether the task itself is wrong.
+    /// Handles a rejected launch, and returns whether the task itself is at fault. Unless the launch was invalid, the
+    /// next one reuses its id, because the scheduler may have stored that id.
     fn reject(&mut self, kind: RejectionKind) -> bool {
         let was_reused = std::mem::replace(&mut self.reuses_id, kind != RejectionKind::Invalid);
         if self.reuses_id {
@@ -101,7 +104,7 @@ impl Entry {
         kind == RejectionKind::Unauthorized || (kind == RejectionKind::Invalid && !was_reused)
     }
 
-    /// Whether the cluster has ended it before its start, or has lost it while it waited on its agent.
+    /// Whether the cluster ended the task before it started, or lost the task while it waited on its agent.
     fn was_dropped(&self, status: &TaskStatus) -> bool {
         let by_cluster = match status.state {
             TaskState::Dropped => true,
@@ -115,8 +118,8 @@ impl Entry {
     }
 }
 
-/// An offer without the reservations whose volume is free. Their room must stay free for the task that has its data there.
-/// None: it has no volume.
+/// Returns the offer without the reservations that contain an offered volume. Their resources must stay free for the
+/// task that uses the volume. Returns `None` if the offer has no volume.
 fn without_volume_reservations(offer: &Offer) -> Option<Offer> {
     let volumes = offer.resources.iter().filter(|resource| resource.kind.volume.is_some());
     let kept: Vec<_> = volumes.map(|resource| &resource.kind.reservation).collect();
@@ -129,9 +132,9 @@ fn has_ended(state: TaskState) -> bool {
 }
 
 impl TaskQueue {
-    /// A queue that stores its tasks in this file, and continues with them after a crash. The framework also needs an
-    /// [id file](crate::Builder::id_file). A task whose id was ever pushed before is not added again. If the stored
-    /// one has not ended, its next launch has the new description.
+    /// Opens a queue that stores its tasks in this file, and continues with them after a crash. The framework also
+    /// needs an [id file](crate::Builder::id_file). A task whose id was ever pushed before is not added again. If the
+    /// stored task has not ended, its next launch uses the new description.
     ///
     /// # Errors
     /// The file cannot be written, has other content, or is in use by another process.
@@ -228,8 +231,8 @@ impl TaskQueue {
         }
     }
 
-    /// Returns the update with the id that its task was pushed with. None: the task has not started, and waits again.
-    /// Its next launch has an id such as `ID.launch-2`.
+    /// Handles an update, and returns it with the id that its task was pushed with. Returns `None` if the task was
+    /// cancelled, or if it never started and is queued again. Its next launch then has an id such as `ID.launch-2`.
     pub fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) -> Option<TaskStatus> {
         if self.killed.contains(&status.task) {
             if has_ended(status.state) {
@@ -257,7 +260,8 @@ impl TaskQueue {
         (!waits_again).then_some(TaskStatus { task, ..status })
     }
 
-    /// Returns the id that a task was pushed with, if the task can never be launched. None: it waits again.
+    /// Handles a rejected launch. If the task can never be launched, this returns the id that it was pushed with.
+    /// Otherwise the task is queued again, unless it was cancelled.
     pub fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: &Rejection) -> Option<TaskId> {
         if self.killed.remove(&task) {
             return None;
@@ -274,7 +278,7 @@ impl TaskQueue {
         (!self.end(context, &task, !is_final)).then_some(pushed)
     }
 
-    /// Writes the queue's file, and tells the master what waits. Store your own results before you call this.
+    /// Writes the queue's file, and updates the scheduler's demands. Store your own results before you call this.
     ///
     /// # Panics
     /// The file cannot be written. The launches and acknowledgements of this batch must then not be sent.
@@ -355,7 +359,8 @@ impl TaskQueue {
         launch
     }
 
-    /// Gives each task so many successors. It does so in turns, so that the tasks start in their order.
+    /// Adds up to `successors` successors to each task of the launch. The tasks get them in turns, so that all start in
+    /// the queue's order.
     fn add_successors(&mut self, context: &Context<'_>, launch: &mut Launch, successors: usize) {
         let firsts = launch.tasks.len();
         for turn in 0..firsts * successors {
@@ -419,7 +424,7 @@ impl TaskQueue {
         let Some(entry) = self.launched.remove(id) else { return false };
         self.chains.remove(entry.follows.as_ref().unwrap_or(id), !is_unstarted, context.now());
         if entry.is_restored {
-            // Its end arrives both as an update and as the answer to the reconciliation.
+            // The launch's end may arrive twice: as an update, and as the answer to the reconciliation.
             self.given_up.insert(id.clone());
         }
         let waits_again = is_unstarted && entry.next_id().is_some();

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 pub(crate) enum Clock {
     /// The real time since this instant.
     Since(Instant),
-    /// It stands still until a test moves it.
+    /// A clock that stands still until a test moves it.
     #[cfg(feature = "testing")]
     Simulated(Monotonic),
 }
@@ -16,7 +16,7 @@ pub(crate) enum Clock {
 #[derive(Debug)]
 pub(crate) struct Timers {
     pub(crate) clock: Clock,
-    /// The deadline, the position among all timers, and the token.
+    /// Each timer's deadline, sequence number and token. The number keeps timers with the same deadline in order.
     pending: BTreeSet<(Monotonic, u64, u64)>,
     last_number: u64,
 }

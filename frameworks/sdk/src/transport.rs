@@ -19,9 +19,9 @@ use std::time::Duration;
 use tokio::{sync::mpsc, time::timeout};
 use tonic::{Code, Status, transport::Channel};
 
-/// How long an answer may take before the call counts as lost. The master writes to its log before some answers.
+/// A call counts as lost after this long without an answer. The master writes to its log before some answers.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// The largest message taken. The master sends at most 1 MiB; the rest is for what it may not be able to split.
+/// The maximum size of a message. The master normally sends at most 1 MiB, but it cannot split every message.
 const MESSAGE_BYTES_MAX: usize = 16 << 20;
 
 pub(crate) fn client(channel: Channel) -> SchedulerServiceClient<Channel> {
@@ -30,7 +30,7 @@ pub(crate) fn client(channel: Channel) -> SchedulerServiceClient<Channel> {
         .max_encoding_message_size(MESSAGE_BYTES_MAX)
 }
 
-/// Opens an event stream and hands its events on until it ends.
+/// Opens an event stream, and forwards its events to the driver until the stream ends.
 pub(crate) async fn forward_events(
     mut client: SchedulerServiceClient<Channel>,
     stream: StreamId,
@@ -63,11 +63,11 @@ pub(crate) async fn forward_events(
             }
         }
     };
-    // Without a driver nobody is interested.
+    // Sending only fails if the driver has stopped.
     let _ = inputs.send(Input::StreamEnded { stream, end }).await;
 }
 
-/// Makes a call and hands on how it ended.
+/// Makes a call, and sends its result to the driver.
 pub(crate) async fn call(
     client: SchedulerServiceClient<Channel>,
     call: CallId,
@@ -80,7 +80,7 @@ pub(crate) async fn call(
         Ok(Ok(Err(invalid))) => CallEnd::Lost(format!("the master sent an invalid answer: {invalid}")),
         Ok(Ok(Ok(reply))) => CallEnd::Reply(reply),
     };
-    // Without a driver nobody is interested.
+    // Sending only fails if the driver has stopped.
     let _ = inputs.send(Input::CallEnded { call, end }).await;
 }
 
@@ -130,7 +130,7 @@ pub(crate) fn call_end(status: &Status) -> CallEnd {
     match read(status) {
         Some(Problem::NotLeader { leader }) => CallEnd::NotLeader(leader),
         Some(Problem::Refused(refusal)) => CallEnd::Refused(refusal),
-        // It is larger than a message may be, and would be the next time.
+        // The message is too large, so a retry would fail too.
         None if status.code() == Code::OutOfRange => {
             CallEnd::Refused(Refusal::Invalid { field: String::new(), message: describe(status) })
         }

@@ -1,4 +1,4 @@
-//! The driver against a master made for the test: real connections, scripted answers.
+//! Tests the driver against a scripted master, over real connections.
 
 mod example_0_2;
 mod master;
@@ -8,7 +8,7 @@ use proffer_framework::{
     Context, Error, Framework, FrameworkId, Offer, Rejection, Scheduler, TaskId, TaskState, TaskStatus, task,
 };
 
-/// Launches a task on each offer and ends when so many are over.
+/// Launches a task on each offer, and ends when a given number of tasks have ended.
 struct Counting {
     wanted: usize,
     launched: usize,

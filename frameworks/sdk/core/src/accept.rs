@@ -12,11 +12,11 @@ use std::{
     time::Duration,
 };
 
-/// How many acceptances in a row may be refused here before their offers are kept away as the scheduler says. One that
-/// repeats a mistake would be offered the same agent again without end.
+/// After this many consecutive rejected acceptances, the session returns offers with a filter. Otherwise a scheduler
+/// that repeats a mistake would be offered the same agent in an endless loop.
 const REJECTED_ACCEPTANCES_MAX: u32 = 16;
 
-/// Has offers made again at once.
+/// Lets the master offer the resources again at once.
 const NO_FILTER: Filters = Filters { refuse: Duration::ZERO };
 
 impl Session {
@@ -67,7 +67,7 @@ impl Session {
         self.calls.accept(acceptance);
     }
 
-    /// The part of a launch that can be asked for; of a group, all or nothing.
+    /// Rejects the invalid tasks of a launch, and returns the rest. One invalid task rejects its whole group.
     fn valid_part(&mut self, mut launch: Launch, seen: &mut BTreeSet<TaskId>) -> Option<Launch> {
         let mut valid = Vec::new();
         let mut refused = Vec::new();
@@ -91,7 +91,8 @@ impl Session {
         (!launch.tasks.is_empty()).then_some(launch)
     }
 
-    /// Why a task cannot be asked for; `seen` are those of the same call before it.
+    /// Returns a rejection if the task's id is in use, or if the session tracks too many tasks. `seen` holds the ids of
+    /// the earlier tasks in the same call.
     fn check_can_track(&self, task: &TaskId, seen: &mut BTreeSet<TaskId>) -> Option<Rejection> {
         if self.tasks.contains(task) || seen.contains(task) {
             let message = format!("task id {task} was used before; every task needs a new one");
@@ -111,7 +112,7 @@ impl Session {
         Some(reject(RejectionKind::OfferGone, message))
     }
 
-    /// Refuses all tasks, and gives those of the offers back that still stand: the scheduler takes them for used.
+    /// Rejects all tasks. It also declines the offers that are still valid, because the scheduler considers them used.
     fn reject_all(&mut self, acceptances: &[Acceptance], rejection: &Rejection) {
         for task in task_ids(acceptances) {
             self.deliver(SchedulerEvent::Rejected { task: task.clone(), rejection: rejection.clone() });
@@ -126,7 +127,7 @@ impl Session {
         }
     }
 
-    /// Takes the offers out and the tasks in.
+    /// Marks the acceptance's offers as used, and starts to track its tasks.
     fn track_launches(&mut self, acceptance: &Acceptance) {
         let agent: Option<AgentId> = acceptance.offers.iter().filter_map(|offer| self.offers.remove(offer)).next();
         for task in acceptance.launches.iter().flat_map(|launch| &launch.tasks) {
@@ -148,15 +149,15 @@ impl Session {
             }
             answered.insert(task);
         }
-        // What a reply leaves out is looked into like a lost reply.
+        // A task without a verdict may or may not be launched, so the session reconciles it.
         for task in task_ids(&accept.acceptances).filter(|task| !answered.contains(*task)) {
             self.on_outcome_unknown(task);
         }
         self.decline_unused(accept, &refused);
     }
 
-    /// Where no task was accepted, the master may hold the offers still, and this session has let go of them: they are
-    /// given back, to be offered again at once.
+    /// Declines the offers of each acceptance whose tasks were all rejected. The session has forgotten these offers,
+    /// but the master may still count them as outstanding.
     fn decline_unused(&mut self, accept: &Accept, refused: &BTreeSet<TaskId>) {
         for acceptance in &accept.acceptances {
             let mut tasks = task_ids(std::slice::from_ref(acceptance)).peekable();
@@ -166,8 +167,8 @@ impl Session {
         }
     }
 
-    /// The call was refused as a whole. Masters of earlier versions do so because of one task that they do not understand:
-    /// then the others are asked for without it. They may have nothing to do with it but that they travelled together.
+    /// Handles an Accept that the master refused as a whole. Older masters do that for a single task that they cannot
+    /// read. The session then sends the other tasks again, because they may only have been merged into the same call.
     pub(crate) fn on_accept_refused(&mut self, mut accept: Accept, refusal: &Refusal) {
         let (kind, field) = match refusal {
             Refusal::Unauthorized(_) => (RejectionKind::Unauthorized, String::new()),
@@ -191,8 +192,8 @@ impl Session {
         }
     }
 
-    /// The launches of earlier sessions: those that never left are certainly not done, those of an earlier epoch are
-    /// looked into, those of this epoch are asked for again and get their first answer.
+    /// Resolves the Accepts of earlier sessions. The tasks of unsent Accepts are rejected, and those sent in an earlier
+    /// epoch are reconciled. Accepts of this epoch stay for a retry, because the master remembers their verdicts.
     pub(crate) fn resolve_old_accepts(&mut self) {
         let epoch = self.epoch;
         for (accept, sent) in self.calls.take_accepts(|sent| sent != Some(epoch)) {
@@ -220,7 +221,7 @@ impl Session {
         }
     }
 
-    /// Nothing is said about the task until the master has been asked.
+    /// Reconciles a task whose launch may have failed. The scheduler gets no event until the master answers.
     fn on_outcome_unknown(&mut self, task: &TaskId) {
         if self.tasks.mark_unresolved(task) {
             self.queries.ask(task.clone(), self.tasks.agent_of(task), self.now, false);
@@ -233,7 +234,7 @@ fn task_ids(acceptances: &[Acceptance]) -> impl Iterator<Item = &TaskId> {
     launches.flat_map(|launch| &launch.tasks).map(|task| &task.id)
 }
 
-/// Why what cannot be sent in one message is not sent.
+/// Returns a rejection if the acceptances do not fit into one Accept.
 fn too_large(acceptances: &[Acceptance]) -> Option<Rejection> {
     let bytes = acceptances.iter().map(weigh).sum::<usize>();
     let tasks = task_ids(acceptances).count();

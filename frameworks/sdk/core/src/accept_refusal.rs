@@ -6,12 +6,13 @@ use proto_types::{TaskId, scheduling::Accept};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RefusedPart {
     acceptance: usize,
-    /// Which launch, and which of its tasks; none: the acceptance, or the launch, as a whole.
+    /// The index of the launch, and the index of the task in it. Without a task, the whole launch was refused. Without
+    /// a launch, the whole acceptance was refused.
     launch: Option<(usize, Option<usize>)>,
 }
 
 impl RefusedPart {
-    /// Reads the field of a refusal.
+    /// Parses the field path that a refusal names.
     pub(crate) fn read(field: &str) -> Option<Self> {
         let mut parts = field.split('.');
         let acceptance = index(parts.next()?, "accepts")?;
@@ -20,7 +21,7 @@ impl RefusedPart {
         Some(Self { acceptance, launch: launch.map(|launch| (launch, task)) })
     }
 
-    /// Takes the part out of the request; the tasks that it held. A group goes as a whole.
+    /// Removes this part from the Accept, and returns the ids of its tasks. A task group is always removed whole.
     pub(crate) fn take_out(self, accept: &mut Accept) -> Option<Vec<TaskId>> {
         let acceptance = accept.acceptances.get_mut(self.acceptance)?;
         let Some((launch_index, task)) = self.launch else {

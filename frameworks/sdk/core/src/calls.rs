@@ -1,7 +1,7 @@
-//! Calls waiting to leave and calls under way.
+//! Queues calls to the master, and tracks those in flight.
 //!
-//! Calls overtake each other on their way, so one rule keeps their order: a call leaves when all earlier ones are answered,
-//! unless these are of its own [`Kind`].
+//! Concurrent calls can overtake each other, so one rule keeps their order: the session sends a call only when all
+//! earlier calls are answered, unless they have the same [`Kind`].
 
 use crate::{
     CallId, Effect, Session, Ticket,
@@ -19,61 +19,61 @@ use std::{
     time::Duration,
 };
 
-/// Calls under way at once. More do not make a master faster; fewer leave it idle for a round trip.
+/// The maximum number of ordered calls in flight. More would not make the master faster, and fewer would leave it idle.
 const IN_FLIGHT_MAX: usize = 32;
-/// Calls with acknowledgements under way at once; while they are, the next ones gather.
+/// The maximum number of Acknowledge calls in flight. Further acknowledgements are batched until one is answered.
 const ACKNOWLEDGES_IN_FLIGHT_MAX: usize = 4;
-/// Between two such calls. The first leaves at once, the next ones gather: nobody waits for them, and under load each
-/// call costs more than what is in it.
+/// The pause between two Acknowledge calls. Batching saves many calls under load, and acknowledgements are not urgent.
 const ACKNOWLEDGE_PAUSE: Duration = Duration::from_millis(10);
-/// So many acknowledgements wait for no pause: the master's credit for unacknowledged updates could run out.
+/// A batch of this many acknowledgements skips the pause. Otherwise the master could reach its limit of unacknowledged
+/// updates.
 const ACKNOWLEDGE_GATHERED_MAX: usize = 200;
-/// Reconciliations under way at once.
+/// The maximum number of Reconcile calls in flight.
 const RECONCILES_IN_FLIGHT_MAX: usize = 2;
-/// The weight of one call in bytes, roughly. The master refuses messages above 4 MiB.
+/// The approximate maximum size of a merged Accept, in bytes. The master refuses messages above 4 MiB.
 const WEIGHT_MAX: usize = 512 * 1024;
-/// Items of one Decline, Kill, Acknowledge or Reconcile.
+/// The maximum number of items in one Decline, Kill, Acknowledge or Reconcile.
 pub(crate) const ITEMS_MAX: usize = 2000;
-/// Waiting calls that are searched for one to merge with. Searching all would make a long queue quadratic.
+/// How many queued calls are checked for a merge. Checking all of them would take quadratic time in a long queue.
 const SEARCHED_MAX: usize = 32;
-/// How long calls wait after one was lost.
+/// How long the session pauses all calls after a lost one.
 const LOSS_BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 /// An entry of the queue.
 #[derive(Debug)]
 enum Queued {
     Call(Outgoing),
-    /// What follows waits until this version of the state is stored.
+    /// Later entries wait until the master has stored this version of the state.
     Version(u64),
 }
 
-/// A call under way.
+/// A call that was sent and has no answer yet.
 #[derive(Debug)]
 pub(crate) struct InFlight {
     pub(crate) call: Outgoing,
     pub(crate) session: SessionId,
 }
 
-/// Calls waiting to leave and calls under way.
+/// The queued calls and the calls in flight.
 #[derive(Debug)]
 pub(crate) struct Calls {
     request_prefix: String,
     next_request: u64,
     next_call: u64,
     queue: VecDeque<Queued>,
-    /// The lists of demands in the queue. Searching for them after each answer would make a long queue quadratic.
+    /// The number of SetDemands calls in the queue. Counting them after each answer would take quadratic time.
     waiting_demands: usize,
     in_flight: BTreeMap<CallId, InFlight>,
     paused_until: Option<Monotonic>,
     losses: u32,
     acknowledged_at: Option<Monotonic>,
-    /// When the last call left.
+    /// When the last call was sent.
     pub(crate) sent_at: Monotonic,
 }
 
 impl Calls {
     pub(crate) fn new(request_prefix: String) -> Self {
-        // Short enough that a number still fits into an id.
+        // The prefix is shortened so that it still forms a valid id with a number appended.
         let request_prefix =
             request_prefix.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '-').take(100).collect();
         let queue = VecDeque::new();
@@ -100,12 +100,12 @@ impl Calls {
         self.queue.is_empty() && self.in_flight.is_empty()
     }
 
-    /// Whether a list of demands waits or is under way. Later changes gather meanwhile.
+    /// Whether a SetDemands call is queued or in flight.
     pub(crate) fn has_demands(&self) -> bool {
         self.waiting_demands > 0 || self.count_in_flight(|call| matches!(call, Outgoing::SetDemands(_))) > 0
     }
 
-    /// A teardown is under way.
+    /// Whether a Teardown call is in flight.
     pub(crate) fn is_tearing_down(&self) -> bool {
         self.count_in_flight(|call| matches!(call, Outgoing::Teardown)) > 0
     }
@@ -114,7 +114,7 @@ impl Calls {
         self.unanswered().filter_map(Outgoing::ticket).collect()
     }
 
-    /// The waiting calls, and then those under way.
+    /// The queued calls, followed by those in flight.
     fn unanswered(&self) -> impl Iterator<Item = &Outgoing> {
         let waiting = self.queue.iter().filter_map(|queued| match queued {
             Queued::Call(call) => Some(call),
@@ -128,18 +128,19 @@ impl Calls {
         self.queue.push_back(Queued::Call(call));
     }
 
-    /// Later calls wait until this version of the state is stored.
+    /// Makes later calls wait until the master has stored this version of the state.
     pub(crate) fn await_version(&mut self, version: u64) {
         self.queue.push_back(Queued::Version(version));
     }
 
-    /// Sends a call again, before all others.
+    /// Puts a call at the front of the queue.
     pub(crate) fn push_front(&mut self, call: Outgoing) {
         self.waiting_demands += usize::from(matches!(call, Outgoing::SetDemands(_)));
         self.queue.push_front(Queued::Call(call));
     }
 
-    /// The waiting calls that can take further items of this kind without changing the order, the newest first.
+    /// The calls of this kind at the end of the queue, newest first. Adding items to them cannot overtake a call of
+    /// another kind.
     fn mergeable(&mut self, kind: Kind) -> impl Iterator<Item = &mut Outgoing> {
         self.queue.iter_mut().rev().take(SEARCHED_MAX).map_while(move |queued| match queued {
             Queued::Call(call) if call.kind() == Some(kind) => Some(call),
@@ -147,7 +148,7 @@ impl Calls {
         })
     }
 
-    /// Adds to an Accept that has not left yet.
+    /// Adds an acceptance to a queued Accept, or queues a new Accept.
     pub(crate) fn accept(&mut self, acceptance: Acceptance) {
         let added = weigh(&acceptance);
         let mergeable = self.mergeable(Kind::OffersAndDemands).find_map(|call| match call {
@@ -167,7 +168,7 @@ impl Calls {
         }
     }
 
-    /// An Accept of its own.
+    /// Queues a new Accept with a new request id.
     pub(crate) fn accept_separately(&mut self, acceptances: Vec<Acceptance>, all_or_nothing: bool) {
         self.next_request += 1;
         let request = RequestId::new(format!("{}-{}", self.request_prefix, self.next_request))
@@ -180,7 +181,7 @@ impl Calls {
         });
     }
 
-    /// Adds to a Decline that has not left yet.
+    /// Adds offers to a queued Decline with the same filters, or queues new Decline calls.
     pub(crate) fn decline(&mut self, added: Vec<OfferId>, new_filters: Filters) {
         for call in self.mergeable(Kind::OffersAndDemands) {
             if let Outgoing::Decline { offers, filters } = call
@@ -195,7 +196,7 @@ impl Calls {
         }
     }
 
-    /// Adds to a Kill that has not left yet.
+    /// Adds tasks to a queued Kill with the same policy, or queues new Kill calls.
     pub(crate) fn kill(&mut self, added: Vec<TaskId>, new_policy: KillPolicy) {
         for call in self.mergeable(Kind::Kills) {
             if let Outgoing::Kill { tasks, policy } = call
@@ -210,19 +211,17 @@ impl Calls {
         }
     }
 
-    /// A call was lost: the others wait a little.
+    /// Pauses all calls after a lost one. The pause grows with each consecutive loss.
     pub(crate) fn pause_after_loss(&mut self, now: Monotonic, jitter_permille: u16) {
         let wait = LOSS_BACKOFF.pause_after(self.losses);
         self.losses = self.losses.saturating_add(1);
         self.paused_until = Some(now + wait * (1000 + u32::from(jitter_permille)) / 2000);
     }
 
-    /// Calls may leave again.
     pub(crate) fn end_pause(&mut self) {
         self.paused_until = None;
     }
 
-    /// A call was answered.
     pub(crate) fn reset_losses(&mut self) {
         self.losses = 0;
     }
@@ -235,7 +234,8 @@ impl Calls {
         self.in_flight.pop_last().map(|(_, in_flight)| in_flight.call)
     }
 
-    /// Takes out every Accept, waiting or under way, of which this holds.
+    /// Removes and returns the selected Accepts, both queued and in flight. `is_selected` gets the epoch in which an
+    /// Accept was sent, or `None` if it was never sent.
     pub(crate) fn take_accepts(
         &mut self,
         mut is_selected: impl FnMut(Option<Epoch>) -> bool,
@@ -260,7 +260,7 @@ impl Calls {
         self.in_flight.values().filter(|in_flight| is_counted(&in_flight.call)).count()
     }
 
-    /// The next call in line, if it may leave now.
+    /// Removes and returns the first queued call, if the ordering rule allows sending it now.
     fn take_next(&mut self, stored_version: Option<u64>) -> Option<Outgoing> {
         let is_stored =
             |queued: &mut Queued| matches!(queued, Queued::Version(version) if Some(*version) <= stored_version);
@@ -282,8 +282,8 @@ impl Calls {
 }
 
 impl Session {
-    /// When there is something to call about that time alone lets go. Without a stream nothing leaves, and what waits
-    /// for an answer is looked at when that comes: a deadline that no tick could move would keep a shell busy.
+    /// The next time at which a timer makes a call due. Calls that wait for a stream or an answer do not count, because
+    /// a tick cannot send them, and the shell would tick in a busy loop.
     pub(crate) fn calls_deadline(&self) -> Option<Monotonic> {
         if !self.link.is_open() {
             return None;
@@ -299,7 +299,8 @@ impl Session {
         }
     }
 
-    /// When what is to be acknowledged may leave; none: there is nothing, or an answer lets go of it.
+    /// When the next Acknowledge call is due. Returns `None` if there is nothing to acknowledge, or if too many such
+    /// calls are in flight.
     fn acknowledge_due(&self) -> Option<Monotonic> {
         let in_flight_count = self.calls.count_in_flight(|call| matches!(call, Outgoing::Acknowledge(_)));
         if self.acknowledgements.ready_count() == 0 || in_flight_count >= ACKNOWLEDGES_IN_FLIGHT_MAX {
@@ -310,7 +311,7 @@ impl Session {
         Some(last_sent.map_or(self.now, |last| last + ACKNOWLEDGE_PAUSE))
     }
 
-    /// Sends what may be sent.
+    /// Sends all calls that are due and that the ordering rule allows.
     pub(crate) fn send_due_calls(&mut self) {
         if !self.link.is_open() || self.calls.paused_until.is_some_and(|until| until > self.now) {
             return;
@@ -360,7 +361,7 @@ impl Session {
     }
 }
 
-/// The bytes of an acceptance on the wire, about.
+/// Estimates the encoded size of an acceptance, in bytes.
 pub(crate) fn weigh(acceptance: &Acceptance) -> usize {
     let executors = acceptance.launches.iter().filter_map(|launch| launch.executor.as_ref());
     let tasks = acceptance.launches.iter().flat_map(|launch| &launch.tasks);

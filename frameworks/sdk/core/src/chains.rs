@@ -4,18 +4,18 @@
 use proto_types::TaskId;
 use std::{collections::BTreeMap, time::Duration};
 
-/// The time that a chain is meant to take. Other frameworks wait that long for its resources.
+/// The target duration of a chain. Other frameworks may wait that long for its resources.
 const CHAIN_TIME: Duration = Duration::from_millis(200);
 
 /// Maximum number of successors of one task.
 const SUCCESSORS_MAX: usize = 127;
 
-/// The chains of one scheduler. Times are those of any steady clock.
+/// The chains of one scheduler. Times may come from any monotonic clock.
 #[derive(Debug, Default)]
 pub struct Chains {
     /// The chains that have not ended, by their first task.
     active: BTreeMap<TaskId, Chain>,
-    /// The number that suited the latest chain. It starts at 0, so long tasks never get successors.
+    /// The number of successors that suited the latest chain. It starts at 0, so long tasks never get successors.
     successors: usize,
     is_refused: bool,
 }
@@ -34,7 +34,8 @@ impl Chains {
         self.active.len()
     }
 
-    /// The number of successors for each new chain. The last inputs are shared, so that all chains end together.
+    /// The number of successors for each new chain. When few tasks are queued, they are divided among the chains, so
+    /// that all chains end together.
     #[must_use]
     pub fn successors(&self, queued: usize) -> usize {
         if self.is_refused { 0 } else { self.successors.min(queued / self.running().max(1)) }
@@ -56,7 +57,7 @@ impl Chains {
         chain.unfinished -= 1;
         chain.ran += usize::from(has_run);
         if !has_run {
-            // It may have waited behind a long task, and more long tasks may follow.
+            // The dropped task may have waited behind a long task, and more long tasks may follow.
             self.successors = 0;
         }
         if chain.unfinished > 0 {
@@ -64,7 +65,7 @@ impl Chains {
         }
         let took = now.saturating_sub(chain.launched_at).max(Duration::from_millis(1));
         let fit = (CHAIN_TIME.div_duration_f64(took) * chain.ran as f64) as usize;
-        // Chains at most double, so that a few short tasks cause no long chains.
+        // A chain's length at most doubles, so that a few short tasks do not lead to long chains.
         let tasks = fit.min((self.successors + 1).max(2 * chain.ran));
         self.successors = tasks.saturating_sub(1).min(SUCCESSORS_MAX);
         self.active.remove(first);
@@ -81,7 +82,7 @@ mod tests {
         TaskId::new(name).unwrap()
     }
 
-    /// Runs a chain of so many tasks in so many milliseconds. Returns the number of successors for the next one.
+    /// Runs a chain of `tasks` tasks in `took_ms`. Returns the number of successors for the next chain.
     fn run(chains: &mut Chains, tasks: usize, took_ms: u64) -> usize {
         let start = Duration::ZERO;
         for _ in 0..tasks {

@@ -1,4 +1,4 @@
-//! What a session is told once.
+//! The settings of a session.
 
 use proto_types::{ClusterId, FrameworkInfo, Rejection, drain::DrainPolicy, scheduling::Wants, task::Launch};
 use std::time::Duration;
@@ -19,15 +19,15 @@ pub struct Config {
     pub incarnation: u64,
     pub wants: Wants,
     pub drain_policy: DrainPolicy,
-    /// Whether it takes offers below the master's minimum.
+    /// Whether the framework also gets offers below the master's minimum size.
     pub small_offers: bool,
-    /// Whether it gets no offers of reservations that schedulers have made.
+    /// Whether offers leave out the reservations that schedulers have made.
     pub skips_reservations: bool,
-    /// Whether the framework's name is a lasting one.
+    /// Whether the master identifies the framework by its name.
     pub by_name: bool,
-    /// Whether the scheduler is told when its tasks are reconciled.
+    /// Whether the session tells the scheduler when all tasks are reconciled.
     pub reports_reconciled: bool,
-    /// Addresses of masters, `host:port`. At least one.
+    /// The masters' addresses, as `host:port`. The list must not be empty.
     pub masters: Vec<String>,
     /// The prefix of request ids. No other scheduler of the framework may ever use the same one. Masters use it to
     /// recognise this scheduler when it reconnects.
@@ -36,6 +36,6 @@ pub struct Config {
     pub explicit_acknowledgements: bool,
     /// The maximum number of tracked tasks. The session rejects further launches.
     pub tasks_max: usize,
-    /// The timeout of the first subscription. If none, the session retries forever.
+    /// The timeout of the first subscription. Without one, the session retries forever.
     pub connect_timeout: Option<Duration>,
 }

@@ -9,14 +9,14 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// Changes gather for this time. Tasks that find room at once then cause no call.
+/// Changed demands are sent after this delay. If the tasks are launched meanwhile, no call is needed.
 const BATCH_DELAY: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
 pub(crate) struct Demands {
-    /// None: the scheduler does not use demands.
+    /// The scheduler's latest demands. It is `None` if the scheduler does not use demands.
     latest: Option<SetDemands>,
-    /// What the master of this session has, or is about to get.
+    /// The demands that were last sent or queued in this session.
     sent: Option<SetDemands>,
     due: Option<Monotonic>,
     has_release_requests: bool,
@@ -32,8 +32,9 @@ impl Session {
         let has_other_periods = demands.iter().filter(is_period).ne(latest.demands.iter().filter(is_period));
         latest.demands = demands;
         self.schedule_demands();
-        // The master must know who gets the room of a task before the task's kill arrives.
-        // After a change of periods, the answer to any later question proves that the master has handled it.
+        // Two changes skip the delay. The master must learn which demand replaces a task before that task's kill
+        // arrives. And after a change of periods, the answer to any later question must prove that the master has the
+        // change.
         if (replaces_more || has_other_periods)
             && let Some(call) = self.take_demands()
         {
@@ -74,7 +75,7 @@ impl Session {
         self.demands.due = self.demands.latest.as_ref().map(|_| self.now);
     }
 
-    /// A new session's demands must precede the repeated kills.
+    /// Puts the demands at the front of the queue, because a new master needs them before the repeated kills.
     pub(crate) fn send_demands_first(&mut self) {
         if self.master_has_demands()
             && self.stopping.is_none()
@@ -89,7 +90,8 @@ impl Session {
         self.deliver(SchedulerEvent::Release(requests));
     }
 
-    /// When the demands may leave. None: they are unchanged, or the last ones have no answer yet.
+    /// When the demands are due to be sent. Returns `None` if they are unchanged or cannot be sent now, for example
+    /// because the previous list has no answer yet.
     pub(crate) fn demands_due(&self) -> Option<Monotonic> {
         self.demands.due.filter(|_| self.master_has_demands() && self.stopping.is_none() && !self.calls.has_demands())
     }

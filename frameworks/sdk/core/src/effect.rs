@@ -1,4 +1,4 @@
-//! Everything that a session does.
+//! The outputs of a session.
 
 use crate::input::{CallId, StreamId, Ticket};
 use proto_types::{
@@ -36,7 +36,7 @@ pub enum Effect {
     },
     /// Delete the stored identity, because the id is no longer valid.
     Forget,
-    /// Show this to the scheduler's operator.
+    /// Show this warning to the person who runs the scheduler.
     Warn(String),
     /// The session has ended. No effects follow.
     Stop(Outcome),

@@ -1,4 +1,4 @@
-//! What the master says.
+//! Handles the events of the master's stream.
 
 use crate::{Effect, Outcome, Session, StreamId, Subscription};
 use proto_types::{
@@ -51,7 +51,8 @@ impl Session {
         }
     }
 
-    /// Whether this event is the next one. One seen before is dropped; if one is missing, the stream is resumed.
+    /// Returns whether the event has the next number, and records that number. A duplicate is ignored. A gap makes the
+    /// session reconnect and resume the stream.
     fn is_next(&mut self, number: u64) -> bool {
         let Some(subscription) = &mut self.subscription else { return false };
         if number <= subscription.last {
@@ -97,7 +98,8 @@ impl Session {
         self.begin_session(is_first);
     }
 
-    /// Earlier offers are gone, the fate of calls under way is looked into, and every task is asked about.
+    /// Starts a session that does not resume an earlier one. It rescinds all offers, resolves or retries the unanswered
+    /// calls, and reconciles all tasks.
     fn begin_session(&mut self, is_first: bool) {
         let offers: Vec<OfferId> = std::mem::take(&mut self.offers).into_keys().collect();
         if !offers.is_empty() {
@@ -136,7 +138,7 @@ impl Session {
             Event::Offers(offers, details) => self.on_offers(offers, details),
             Event::Release(requests) => self.on_release(requests),
             Event::Rescinded(ids) => {
-                // Those used or refused meanwhile are no news.
+                // The scheduler need not hear about offers that it has already accepted or declined.
                 let gone: Vec<OfferId> = ids.into_iter().filter(|id| self.offers.remove(id).is_some()).collect();
                 if !gone.is_empty() {
                     self.deliver(SchedulerEvent::Rescinded(gone));

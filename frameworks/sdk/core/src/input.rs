@@ -1,4 +1,4 @@
-//! Everything that a session reacts to.
+//! The inputs of a session.
 
 use proto_types::{
     AgentId, ExecutorId, Filters, FrameworkInfo, KillPolicy, OfferId, ReservationId, ReservationInfo, Role, TaskId,
@@ -44,7 +44,7 @@ pub enum Input {
         stream: StreamId,
         end: StreamEnd,
     },
-    /// A stream is still being opened. This is the reason for the delay.
+    /// A stream is still being opened. The message gives the reason for the delay.
     StreamDelayed {
         stream: StreamId,
         message: String,
@@ -54,7 +54,7 @@ pub enum Input {
         end: CallEnd,
     },
     User(UserCall),
-    /// The scheduler has handled all notices so far, and has made all its calls.
+    /// The scheduler has handled all events so far, and has made all its calls.
     Handled,
 }
 
@@ -72,7 +72,7 @@ pub enum StreamEnd {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CallEnd {
     Reply(Reply),
-    /// It was refused as a whole.
+    /// The master refused the whole call.
     Refused(Refusal),
     /// This master is not the leader. The value is the leader's address, if known.
     NotLeader(Option<String>),
@@ -82,7 +82,8 @@ pub enum CallEnd {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UserCall {
-    /// Change the stored state. Later calls and acknowledgements wait until that is stored, so send this first in a batch.
+    /// Change the stored state. Later calls and acknowledgements wait until the change is stored, so send this first in
+    /// a batch.
     WriteState(Changes),
     Accept {
         acceptances: Vec<Acceptance>,
@@ -99,16 +100,17 @@ pub enum UserCall {
     /// Stop offers for these roles. An empty list means all roles.
     Suppress(Vec<Role>),
     SetRoles(Vec<Role>),
-    /// Replace the list of what the scheduler waits for.
+    /// Replace the scheduler's demands.
     SetDemands(Vec<Demand>),
-    /// Let the master ask for tasks back from now on.
+    /// From now on, let the master ask the scheduler to release tasks.
     ReleaseOnRequest,
     Kill {
         tasks: Vec<TaskId>,
         /// How much time the tasks get to stop.
         policy: KillPolicy,
     },
-    /// Acknowledge an update and the earlier ones in its range. This needs explicit acknowledgements.
+    /// Acknowledge an update and the task's earlier ones. Updates from the agent and from the master are acknowledged
+    /// separately. This needs explicit acknowledgements.
     Acknowledge {
         task: TaskId,
         sequence: u64,
@@ -150,13 +152,12 @@ pub enum Question {
     Unreserve { agent: AgentId, reservation: ReservationId },
     /// Destroys a volume with its data.
     DestroyVolume { agent: AgentId, volume: VolumeId },
-    /// Is answered when all earlier changes of the state are stored.
+    /// Asks for an answer once all earlier changes of the state are stored.
     Stored,
 }
 
 impl Question {
-    /// Whether it may be asked again when nobody knows whether it arrived, and should be: what is reserved twice is
-    /// reserved once.
+    /// Whether the session retries this question if its call is lost. These questions are idempotent.
     pub(crate) const fn is_safe_to_retry(&self) -> bool {
         matches!(self, Self::Reserve { .. } | Self::Unreserve { .. } | Self::DestroyVolume { .. } | Self::Stored)
     }

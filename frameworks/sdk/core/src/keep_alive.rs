@@ -4,7 +4,8 @@ use crate::{Effect, Session, outgoing::Outgoing};
 use proto_types::{stored_state::KEEP_ALIVE_INTERVAL, time::Monotonic};
 
 impl Session {
-    /// The shell calls this between two handlers, because a long batch gives the session no other input.
+    /// Sends a KeepAlive if one is due. The shell calls this between handlers, because the session gets no other input
+    /// during a long batch.
     pub fn keep_alive(&mut self, now: Monotonic) -> Vec<Effect> {
         self.now = now;
         if self.link.is_open() {

@@ -9,8 +9,8 @@
 //!   scheduler User, Handled       └─────────┘  Deliver, Answer, Stop      scheduler
 //! ```
 //!
-//! **Architecture invariant:** nothing here waits, reads a clock or draws a number. The same inputs at the same moments
-//! give the same effects.
+//! **Architecture invariant:** This crate never waits, reads a clock or uses random numbers. The same inputs at the
+//! same times give the same effects. The *shell* is the code around the session that does all I/O.
 
 mod accept;
 mod accept_refusal;
@@ -49,19 +49,21 @@ use std::{collections::BTreeMap, time::Duration};
 use tasks::Tasks;
 use updates::Acknowledgements;
 
-/// How long a scheduler that wants to stop waits for its last calls to be answered. Longer only delays an exit when the
-/// master is gone; shorter would drop acknowledgements on a loaded machine, which then come again.
+/// How long a stopping scheduler waits for the answers to its last calls. A longer time would delay the exit when the
+/// master is down. A shorter one would drop acknowledgements on a busy machine, so the master would resend their
+/// updates.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a teardown may take. It is durable only once it is answered, so this is longer than [`STOP_TIMEOUT`].
+/// How long a teardown may take. This is longer than [`STOP_TIMEOUT`], because only the master's answer proves that the
+/// teardown is stored.
 const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 
 #[derive(Debug)]
 pub struct Session {
     config: Config,
-    /// Whether the framework may have been there before this scheduler.
+    /// Whether the framework may have existed before this scheduler started.
     adopted: bool,
-    /// The highest epoch seen; events of lower ones are dropped.
+    /// The highest epoch seen so far. The session ignores masters of lower epochs.
     epoch: Epoch,
     master_capabilities: Capabilities,
     link: Link,
@@ -71,12 +73,13 @@ pub struct Session {
     calls: Calls,
     acknowledgements: Acknowledgements,
     queries: PendingQueries,
-    /// None: the tasks are reconciled, or the scheduler does not ask for that.
+    /// The answers that are still missing for [`SchedulerEvent::Reconciled`]. It is `None` once that event was
+    /// delivered, or if the event is turned off.
     awaited: Option<reconciled::Awaited>,
     state: stored_state::StoredState,
     long_wait: Option<long_waits::LongWait>,
     demands: demands::Demands,
-    /// Acceptances in a row of which this session refused every task.
+    /// The number of consecutive acceptances in which the session itself rejected every task.
     rejected_acceptances: u32,
     stopping: Option<Stopping>,
     started: Option<Monotonic>,
@@ -91,11 +94,11 @@ struct Subscription {
     session: SessionId,
     /// The number of the last event that arrived.
     last: u64,
-    /// Whether the next stream may go on after it.
+    /// Whether the next stream may resume this subscription.
     resumable: bool,
 }
 
-/// The scheduler wants to end.
+/// A request of the scheduler to stop or to tear down its framework.
 #[derive(Debug)]
 struct Stopping {
     teardown: bool,
@@ -147,7 +150,7 @@ impl Session {
             Input::CallEnded { call, end } => self.on_call_ended(call, end),
             Input::User(call) => {
                 self.on_user_call(call);
-                // Whatever else the scheduler asks for before `Handled` travels in the same calls.
+                // The session sends nothing before `Handled`, so that it can merge the calls of one batch.
                 return std::mem::take(&mut self.out);
             }
             Input::Handled => {
@@ -160,7 +163,7 @@ impl Session {
         std::mem::take(&mut self.out)
     }
 
-    /// The latest time for the next [`Input::Tick`], or none if no timer is pending.
+    /// When the next [`Input::Tick`] is due. Returns `None` if no timer is pending.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Monotonic> {
         if self.link.is_stopped() {
@@ -198,7 +201,7 @@ impl Session {
         self.on_link_tick();
     }
 
-    /// The time limit for the first answer of a master, until that has come.
+    /// The deadline for the first answer of a master. It no longer applies once a master has answered.
     fn connect_deadline(&self) -> Option<Monotonic> {
         let timeout = self.config.connect_timeout?;
         let started = self.started?;
@@ -216,7 +219,7 @@ impl Session {
         std::mem::take(&mut self.out)
     }
 
-    /// Ends everything, once.
+    /// Closes the stream, fails all unanswered questions and ends the session. A second call does nothing.
     fn stop(&mut self, outcome: Outcome) {
         if self.link.is_stopped() {
             return;

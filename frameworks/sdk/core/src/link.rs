@@ -1,4 +1,4 @@
-//! The event stream: opened, watched, and opened again, here or at another master.
+//! Opens the event stream, watches its heartbeats, and reconnects to the leader after a failure.
 
 use crate::{Effect, Outcome, Session, StreamEnd, StreamId};
 use proto_types::{
@@ -9,14 +9,14 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// How long a master may take to answer a subscription. It writes to its log first, so less would fail under load.
+/// How long a master may take to answer a subscription. The master writes to its log first, which is slow under load.
 const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The waits after failures. A shorter first one would hammer a master that restarts. Each framework asks a cluster
-/// without a leader once per longest wait.
+/// The pauses between connection attempts. A shorter first pause would flood a master that restarts. The longest pause
+/// limits the load on a cluster without a leader.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
-/// So many heartbeats in a row missing, and the stream is dead.
+/// The stream counts as dead after this many missed heartbeats in a row.
 const HEARTBEATS_MISSED_MAX: u32 = 5;
 
 /// How long a master may take to answer before the scheduler is notified.
@@ -25,31 +25,31 @@ const REPORT_DELAY: Duration = Duration::from_secs(2);
 /// How often the scheduler is notified that there still is no subscription.
 const REPORT_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Other streams that took the place of the present one, in a row: this scheduler opened none of them, so there is another
-/// one, and masters of earlier versions do not say so.
+/// After its stream was replaced this many times in a row, the scheduler assumes that another one has taken over. Older
+/// masters do not report that themselves.
 const REPLACEMENTS_MAX: u32 = 3;
 
-/// Masters that point at each other are followed only so far without a wait.
+/// The maximum number of consecutive redirects without a pause. Masters may redirect to each other in a loop.
 const REDIRECTS_MAX: u32 = 3;
 
-/// The stream and how to get it.
+/// The state of the event stream and of the attempts to open it.
 #[derive(Debug, Default)]
 pub(crate) struct Link {
     state: State,
-    /// Who leads, as far as anybody said.
+    /// The leader's address, if known.
     leader: Option<String>,
-    /// Whom the present stream goes to.
+    /// The address of the current stream's master.
     current_master: String,
     next_master: usize,
     next_stream: u64,
-    /// Failures in a row.
+    /// The number of consecutive failed connections.
     failures: u32,
     redirects: u32,
     replacements: u32,
     last_error: String,
-    /// When the scheduler is notified again that there is no subscription. None: it was not notified yet.
+    /// When the scheduler is next told that it is disconnected. It is `None` until the first report.
     report_due: Option<Monotonic>,
-    /// The last stream on which a master has taken the scheduler, as the active one or as a standby.
+    /// The last stream on which a master accepted the scheduler, as active or as a standby.
     answered_stream: Option<StreamId>,
 }
 
@@ -63,7 +63,7 @@ enum State {
     Opening {
         stream: StreamId,
         until: Monotonic,
-        /// When the scheduler is notified that nobody has answered yet.
+        /// When the scheduler is told that the master has not answered yet.
         report_at: Monotonic,
     },
     Open {
@@ -87,7 +87,7 @@ impl Link {
         self.answered_stream.is_some()
     }
 
-    /// The last failure, for people.
+    /// A human-readable description of the last failure.
     pub(crate) fn last_error(&self) -> &str {
         &self.last_error
     }
@@ -114,14 +114,14 @@ impl Link {
         stream
     }
 
-    /// The stream lives.
+    /// Postpones the heartbeat timeout, because an event has arrived.
     pub(crate) fn record_activity(&mut self, now: Monotonic) {
         if let State::Open { last_seen, .. } = &mut self.state {
             *last_seen = now;
         }
     }
 
-    /// It lived for a while: the next failure is a first one.
+    /// Resets the failure counts. A heartbeat triggers this, because it shows that the stream is stable.
     pub(crate) fn reset_failures(&mut self) {
         self.failures = 0;
         self.redirects = 0;
@@ -134,7 +134,8 @@ impl Link {
         self.state = State::Open { stream, heartbeat, last_seen: now };
     }
 
-    /// The subscription stays open while the master repeats that this is a standby. Returns whether that is news.
+    /// Extends the wait for the subscription, because the master says that this scheduler is a standby. Returns whether
+    /// the master says so for the first time on this stream.
     pub(crate) fn stand_by(&mut self, stream: StreamId, heartbeat: Duration, now: Monotonic) -> bool {
         let is_first_on_stream = self.answered_stream != Some(stream);
         self.record_answer(stream);
@@ -224,14 +225,14 @@ impl Session {
         }
     }
 
-    /// A stream takes long to open, for this reason.
+    /// Tells the scheduler why a stream is slow to open.
     pub(crate) fn on_stream_delayed(&mut self, stream: StreamId, message: &str) {
         if self.link.stream() == Some(stream) && !self.link.is_open() {
             self.report_disconnection(message);
         }
     }
 
-    /// Another stream took the place of the present one, which this scheduler did not open.
+    /// Handles the replacement of the current stream by one that this scheduler may not have opened.
     pub(crate) fn on_replaced(&mut self, message: &str) {
         self.link.replacements += 1;
         if self.link.replacements >= REPLACEMENTS_MAX {
@@ -242,7 +243,7 @@ impl Session {
         self.reconnect_later(message);
     }
 
-    /// A subscription or a call was refused in a way that concerns the whole session.
+    /// Handles a refusal that concerns the whole session. It may answer a subscription or a call.
     pub(crate) fn on_subscription_refused(&mut self, refusal: Refusal) {
         let message = refusal.to_string();
         match refusal {
@@ -267,7 +268,7 @@ impl Session {
         }
     }
 
-    /// This master does not lead; goes where it points.
+    /// Leaves a master that is not the leader. If the leader is known, the session connects to it at once.
     pub(crate) fn follow_leader(&mut self, leader: Option<String>) {
         let is_leader_known = leader.is_some();
         let message = match &leader {
@@ -285,16 +286,16 @@ impl Session {
         }
     }
 
-    /// What is asked for next begins with a full snapshot.
+    /// Makes the next subscription start a new session instead of resuming this one.
     pub(crate) fn disable_resume(&mut self) {
         if let Some(subscription) = &mut self.subscription {
             subscription.resumable = false;
         }
     }
 
-    /// Gives the stream up and opens another after a wait.
+    /// Closes the stream, and opens another one after a pause.
     pub(crate) fn reconnect_later(&mut self, message: &str) {
-        // The leader is asked again once: more often only the connection broke than the leader died.
+        // The session tries the same leader once more, because a broken connection is more common than a dead leader.
         if !self.link.is_open() {
             self.link.leader = None;
         }
@@ -302,7 +303,7 @@ impl Session {
         self.schedule_reconnect(message);
     }
 
-    /// Tells the scheduler why there is no subscription: at once, and then at intervals.
+    /// Tells the scheduler why it is disconnected, and schedules the next report.
     fn report_disconnection(&mut self, message: &str) {
         message.clone_into(&mut self.link.last_error);
         let next = self.now + REPORT_INTERVAL;

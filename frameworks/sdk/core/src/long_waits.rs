@@ -1,10 +1,11 @@
-//! Warns while the master keeps answering that it cannot tell a task's state. No handler sees these answers.
+//! Warns if the master cannot tell a task's state for a long time. The scheduler's handlers never see these answers.
 
 use crate::{Effect, Session};
 use proto_types::{AgentId, TaskId, time::Monotonic};
 use std::time::Duration;
 
-/// Agents return within seconds of a failover. After this long without such an answer, the wait has ended.
+/// The delay of the first warning. Agents normally return within seconds of a failover. A wait also counts as ended
+/// after this long without a `Recovering` answer.
 const WARN_AFTER: Duration = Duration::from_secs(60);
 const WARN_EVERY: Duration = Duration::from_secs(600);
 

@@ -1,4 +1,4 @@
-//! The calls that a session makes, and which of them may travel together.
+//! The calls that a session makes, and which of them may be in flight together.
 
 use crate::{Question, Ticket, reconcile::SentQueries};
 use proto_types::{
@@ -8,7 +8,7 @@ use proto_types::{
     stored_state::Changes,
 };
 
-/// A call as the session knows it, with what it takes to send it again.
+/// A call, with all the data that a retry needs.
 #[derive(Debug, Clone)]
 pub(crate) enum Outgoing {
     Accept { accept: Accept, weight: usize, sent: Option<Epoch> },
@@ -26,19 +26,19 @@ pub(crate) enum Outgoing {
     KeepAlive,
 }
 
-/// Calls of one kind have the same result in any order, so they may travel together.
+/// Calls of one kind have the same result in any order, so they may be in flight together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// Each offer is answered once, and demands have versions.
     OffersAndDemands,
     Kills,
-    /// Controls have numbers.
+    /// Task controls are numbered, so the latest one wins.
     Controls,
-    /// No order is promised among messages.
+    /// The SDK promises no order among messages to executors.
     Messages,
-    /// They change nothing.
+    /// These calls only read.
     Questions,
-    /// It travels with no other call.
+    /// Such a call is never in flight with another ordered call, even one of this kind.
     Alone,
 }
 
@@ -68,7 +68,7 @@ impl Outgoing {
         }
     }
 
-    /// None: the session makes the call by itself, outside the order of the scheduler's calls.
+    /// The kind that decides the call's order. Returns `None` for the session's own calls, which need no order.
     pub(crate) const fn kind(&self) -> Option<Kind> {
         Some(match self {
             Self::Accept { .. } | Self::Decline { .. } | Self::SetDemands(_) => Kind::OffersAndDemands,

@@ -1,4 +1,4 @@
-//! Fitting tasks into offers.
+//! Fits tasks into offers.
 
 use proto_types::{
     Offer, ResourceName, Resources,
@@ -60,12 +60,13 @@ impl Packing {
     }
 }
 
-/// Whether no other resource can stand in for this one.
+/// Whether only this exact resource will do, because it is a volume or belongs to a reservation with an id.
 fn needs_exact_match(kind: &Kind) -> bool {
     kind.volume.is_some() || kind.reservation.as_ref().is_some_and(|reservation| reservation.id.is_some())
 }
 
-/// Takes a resource from whatever reservations have it.
+/// Moves the needed amount from `left` to `taken`, from any suitable reserved or unreserved resources. Returns `None`
+/// if they are not enough.
 fn take_from_reservations(left: &mut Resources, taken: &mut Resources, needed: &Resource) -> Option<()> {
     let mut missing = needed.value.clone();
     let is_usable = |kind: &Kind| match needs_exact_match(&needed.kind) {

@@ -17,7 +17,7 @@ const ALL_FREE: u64 = 1_000_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Strategy {
-    /// The agent with the fewest tasks, as counted by [`Candidate::with_tasks`]. Among those, the emptiest.
+    /// The agent with the fewest tasks, as counted by [`Candidate::with_tasks`]. In a tie, the emptiest agent wins.
     Spread,
     /// The fullest agent, so that the others stay free for large tasks.
     Binpack,
@@ -25,7 +25,7 @@ pub enum Strategy {
     Random,
 }
 
-/// The text names no strategy.
+/// The text is not the name of a strategy.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("must be spread, binpack or random, but is '{}'", .0.escape_debug())]
 pub struct UnknownStrategy(String);
@@ -38,11 +38,11 @@ pub struct Candidate {
     room: [u64; 3],
 }
 
-/// A candidate's position in a [`Ranking`]. The lowest score is the best, and none is below the default.
+/// A candidate's position in a [`Ranking`]. The lowest score is the best. The default is the lowest possible score.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Score(u64, [u64; 3]);
 
-/// Candidates in the order of a strategy, under numbers of your choice. Each call takes logarithmic time.
+/// Keeps candidates sorted by a strategy. You identify each candidate by a number. Each call takes logarithmic time.
 ///
 /// Put a task on the [`best`](Self::best) candidate, and [`set`](Self::set) that candidate again.
 /// [`remove`](Self::remove) it when no more tasks fit.
@@ -70,8 +70,8 @@ impl Strategy {
         }
     }
 
-    /// Returns the key of the best candidate, or of the first among equals. Only `Random` uses the seed. Give each call
-    /// another one; a counter is enough.
+    /// Returns the key of the best candidate. In a tie, the first one wins. Only `Random` uses the seed. Give each call
+    /// a different seed; a counter is enough.
     pub fn choose<K>(self, candidates: impl IntoIterator<Item = (K, Candidate)>, seed: u64) -> Option<K> {
         let mut generator = Generator::new(seed);
         let scored =
@@ -105,7 +105,7 @@ impl fmt::Display for Strategy {
 }
 
 impl Candidate {
-    /// An agent of which `free` is available.
+    /// Creates a candidate from an agent and its free resources.
     #[must_use]
     pub fn new(agent: &AgentInfo, free: &Quantities) -> Self {
         let names = [ResourceName::Cpus, ResourceName::Mem];
@@ -118,7 +118,7 @@ impl Candidate {
         Self { tasks: 0, room: [share, cpus, mem] }
     }
 
-    /// The agent of an offer, of which the offer's usable resources are available.
+    /// Creates a candidate from an offer's agent. The offer's usable resources count as free.
     #[must_use]
     pub fn of(offer: &Offer) -> Self {
         Self::new(&offer.agent_info, &crate::usable(offer).quantities())
@@ -166,7 +166,7 @@ impl Ranking {
         }
     }
 
-    /// The best candidate, or the one with the lowest number among equals.
+    /// The best candidate. In a tie, the lowest number wins.
     #[must_use]
     pub fn best(&self) -> Option<usize> {
         self.iter().next()
@@ -184,7 +184,7 @@ impl Ranking {
     }
 }
 
-/// Pseudo-random numbers that follow from a seed (`SplitMix64`).
+/// A seeded generator of pseudo-random numbers (`SplitMix64`).
 #[derive(Debug, Clone)]
 struct Generator(u64);
 

@@ -1,4 +1,4 @@
-//! Asking what became of tasks, until there is an answer.
+//! Asks the master for the states of tasks, and retries until it answers.
 
 use crate::{
     Session,
@@ -15,13 +15,13 @@ use std::{
     time::Duration,
 };
 
-/// When a question that an answer left out is asked again. Sooner would only ask a confused master faster.
+/// The delay before the session repeats a query that the master left unanswered.
 const UNANSWERED_RETRY: Duration = Duration::from_secs(1);
 
-/// When it is asked again about a task whose agent does not answer. Agents come back after minutes, if at all.
+/// The delay between queries about an unreachable task. Agents take minutes to come back, if they ever do.
 const UNREACHABLE_RETRY: Duration = Duration::from_secs(30);
 
-/// Questions that wait to be asked.
+/// The queries that are not sent yet.
 #[derive(Debug, Default)]
 pub(crate) struct PendingQueries {
     by_task: BTreeMap<TaskId, PendingQuery>,
@@ -29,12 +29,12 @@ pub(crate) struct PendingQueries {
     all_tasks: Option<AllTasks>,
 }
 
-/// A question about all tasks, of which one answer holds as many as fit into a message.
+/// A query for all tasks. The master answers it in pages.
 #[derive(Debug, Clone)]
 pub(crate) struct AllTasks {
-    /// Those after this one; none: from the first.
+    /// The page starts after this task, or at the first task if this is `None`.
     after: Option<TaskId>,
-    /// Whether the scheduler asked, and so wants the answers even if they are no news.
+    /// Whether the scheduler made the query. It then gets the answers even if nothing has changed.
     is_requested: bool,
 }
 
@@ -42,23 +42,23 @@ pub(crate) struct AllTasks {
 struct PendingQuery {
     agent: Option<AgentId>,
     due: Monotonic,
-    /// Whether the scheduler asked, and so wants the answer even if it is no news.
+    /// Whether the scheduler made the query. It then gets the answer even if nothing has changed.
     is_requested: bool,
 }
 
-/// Questions under way.
+/// The queries of one Reconcile call.
 #[derive(Debug, Clone)]
 pub(crate) enum SentQueries {
     AllTasks(AllTasks),
     Tasks(BTreeMap<TaskId, SentQuery>),
 }
 
-/// A question under way.
+/// A sent query about one task.
 #[derive(Debug, Clone)]
 pub(crate) struct SentQuery {
     agent: Option<AgentId>,
     is_requested: bool,
-    /// The task's version when the question left; none: it was not known.
+    /// The task's version when the query was sent. It is `None` if the session did not track the task.
     version: Option<u64>,
 }
 
@@ -80,7 +80,7 @@ impl PendingQueries {
         self.merge_all_tasks(AllTasks { after, is_requested });
     }
 
-    /// Two such questions become one, which starts where the earlier does.
+    /// Queues a query for all tasks. If one is already queued, the merged query starts at the earlier position.
     fn merge_all_tasks(&mut self, all_tasks: AllTasks) {
         let AllTasks { after, is_requested } = all_tasks;
         self.all_tasks = Some(match self.all_tasks.take() {
@@ -91,7 +91,7 @@ impl PendingQueries {
         });
     }
 
-    /// Asks about a task, at the earlier of this time and one set before.
+    /// Queues a query about a task. If one is already queued, the earlier due time applies.
     pub(crate) fn ask(&mut self, task: TaskId, agent: Option<AgentId>, due: Monotonic, is_requested: bool) {
         let query = self.by_task.entry(task.clone()).or_insert(PendingQuery { agent: None, due, is_requested: false });
         self.by_time.remove(&(query.due, task.clone()));
@@ -118,7 +118,7 @@ impl PendingQueries {
         self.by_time.first().map(|(due, _)| *due)
     }
 
-    /// The next questions that are due.
+    /// Removes and returns the next queries that are due. A query for all tasks comes first.
     pub(crate) fn take(&mut self, now: Monotonic, max: usize, tasks: &Tasks) -> Option<SentQueries> {
         if let Some(all_tasks) = self.all_tasks.take() {
             return Some(SentQueries::AllTasks(all_tasks));
@@ -162,7 +162,7 @@ impl Session {
     }
 
     fn on_answers_about_tasks(&mut self, mut sent: BTreeMap<TaskId, SentQuery>, answers: Vec<Answer>, more: bool) {
-        // Where answers were left out for want of room, those that came made room.
+        // If the reply was only too small for all answers, the remaining queries need no pause.
         let pause = if more && !answers.is_empty() { Duration::ZERO } else { UNANSWERED_RETRY };
         for answer in answers {
             let Some(SentQuery { agent, is_requested, version }) = sent.remove(answer.task()) else { continue };
@@ -178,7 +178,8 @@ impl Session {
         self.queries.retry(SentQueries::Tasks(sent), self.now + pause);
     }
 
-    /// Takes the answer about one task. `asked_at` is the task's version when it was asked about, where that is known.
+    /// Handles the answer about one task. `version_when_sent` is the [`SentQuery::version`] of the query, if the query
+    /// named this task.
     pub(crate) fn on_answer(&mut self, answer: Answer, is_requested: bool, version_when_sent: Option<Option<u64>>) {
         let status = match answer {
             Answer::Status(status) => status,
@@ -190,12 +191,13 @@ impl Session {
         };
         self.note_answer(&status.task);
         if status.state == TaskState::Unreachable {
-            // A master that does not know the task will say nothing when its agent is back without it.
+            // The session must poll. If the master does not know the task, it sends no update when the agent returns
+            // without it.
             self.queries.ask(status.task.clone(), status.agent.clone(), self.now + UNREACHABLE_RETRY, false);
         }
         let Some(task) = self.tasks.get(&status.task) else { return self.deliver_answer(status) };
         if version_when_sent.is_some_and(|version| version != Some(task.version)) && !task.has_ended() {
-            // A report came in between; the answer may be older than it.
+            // The task has changed since the query was sent, so the answer may be outdated.
             if is_requested {
                 self.queries.ask(status.task, status.agent, self.now, true);
             }
@@ -203,7 +205,7 @@ impl Session {
         }
         match task.phase {
             Phase::Unresolved if is_absent(status.state) => self.on_never_launched(&status),
-            // The question overtook the launch.
+            // The query reached the master before the launch did.
             Phase::Launching if is_absent(status.state) => {
                 self.queries.ask(status.task, status.agent, self.now + UNANSWERED_RETRY, is_requested);
             }
@@ -236,7 +238,7 @@ impl Session {
         self.deliver_updates(vec![status]);
     }
 
-    /// The kill may have been lost with the master that heard of it.
+    /// Repeats the scheduler's kill of this task, because the first kill may have been lost in a failover.
     pub(crate) fn kill_if_wanted(&mut self, status: &TaskStatus) {
         if status.state != TaskState::Killing
             && let Some(policy) = self.tasks.kill_wanted(&status.task)
@@ -254,7 +256,7 @@ impl Session {
     }
 }
 
-/// Whether the answer says that the task is not there.
+/// Whether this state means that the task does not exist on any agent.
 fn is_absent(state: TaskState) -> bool {
     matches!(state, TaskState::Unknown | TaskState::Gone | TaskState::GoneByOperator)
 }

@@ -1,10 +1,10 @@
-//! Tells the scheduler when every task that was asked about since a new session has an answer.
+//! Tells the scheduler when the reconciliation at the start of a session is complete.
 
 use crate::Session;
 use proto_types::{SchedulerEvent, TaskId, time::Monotonic};
 use std::{collections::BTreeSet, time::Duration};
 
-/// How often a new master is asked whether it still waits for agents.
+/// How often the session asks a new master whether it still waits for agents.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The answers that a new session still lacks.
@@ -14,13 +14,14 @@ pub(crate) struct Awaited {
     list: TaskList,
 }
 
-/// How far the list of all tasks is.
+/// The progress of the query for all tasks.
 #[derive(Debug, Default)]
 enum TaskList {
     #[default]
     Complete,
     Asked,
-    /// The master still waited for agents. The question after the last task costs it nothing, and shows when that ends.
+    /// The master was still waiting for agents. `poll` has the time of the next query and the last known task. Asking
+    /// for the page after that task is cheap, and shows when the master's wait has ended.
     Incomplete {
         poll: Option<(Monotonic, Option<TaskId>)>,
     },
@@ -52,7 +53,7 @@ impl Session {
         }
     }
 
-    /// A page of the list of all tasks has arrived. `last` is the last task of the list so far.
+    /// Records a page of the list of all tasks. `last` is the last task of the list so far.
     pub(crate) fn record_page(&mut self, last: Option<TaskId>, more: bool, incomplete: bool) {
         let Some(awaited) = &mut self.awaited else { return };
         match awaited.list {
@@ -82,7 +83,8 @@ impl Session {
         }
     }
 
-    /// The scheduler has handled all answers so far, and has asked its own questions.
+    /// Delivers [`SchedulerEvent::Reconciled`] if no answer is missing. This runs after the scheduler's handlers, so
+    /// that their own queries count too.
     pub(crate) fn report_if_reconciled(&mut self) {
         let is_done = |awaited: &mut Awaited| awaited.tasks.is_empty() && matches!(awaited.list, TaskList::Complete);
         if self.awaited.take_if(is_done).is_some() {

@@ -1,4 +1,4 @@
-//! How calls end.
+//! Handles the replies, refusals and losses of calls.
 
 use crate::{CallEnd, CallId, Effect, Outcome, Session, Unanswered, calls::InFlight, outgoing::Outgoing};
 use proto_types::{
@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 impl Session {
     pub(crate) fn on_call_ended(&mut self, call: CallId, end: CallEnd) {
-        // A call whose fate was settled otherwise, such as by the end of its epoch, is no longer known.
+        // A new session has already resolved or retried the calls of earlier sessions, so their answers are ignored.
         let Some(InFlight { call, session }) = self.calls.take(call) else { return };
         let is_current = self.subscription.as_ref().is_some_and(|subscription| subscription.session == session);
         match end {
@@ -20,7 +20,8 @@ impl Session {
             }
             CallEnd::Refused(Refusal::StaleSession(id)) => {
                 self.retry(call, "the session was replaced");
-                // A teardown ends the session and may overtake calls that nothing has to wait for; its own answer counts.
+                // A teardown may overtake unordered calls, and make their session stale. Only the teardown's own answer
+                // counts then.
                 if is_current && !self.calls.is_tearing_down() {
                     self.on_subscription_refused(Refusal::StaleSession(id));
                 }
@@ -42,7 +43,8 @@ impl Session {
         }
     }
 
-    /// The master of an earlier session may never answer, and later calls would wait for it.
+    /// Retries the calls in flight. The master of an earlier session may never answer them, which would block later
+    /// calls.
     pub(crate) fn repeat_old_calls(&mut self) {
         while let Some(call) = self.calls.take_newest_in_flight() {
             // Each new session gets the latest demands first.
@@ -52,14 +54,14 @@ impl Session {
         }
     }
 
-    /// Sends a call again that was not answered, unless that could do harm.
+    /// Retries an unanswered call. A question that is not safe to retry fails instead.
     fn retry(&mut self, call: Outgoing, message: &str) {
         match call {
             Outgoing::Ask { ticket, question } if !question.is_safe_to_retry() => {
                 let result = Err(Unanswered::Lost(message.to_owned()));
                 self.out.push(Effect::Answer { ticket, result });
             }
-            // These leave again by themselves.
+            // The session repeats these calls whenever they are due.
             Outgoing::WriteState { .. } | Outgoing::KeepAlive => {}
             Outgoing::Acknowledge(batch) => self.acknowledgements.retry(batch),
             Outgoing::Reconcile(queries) => self.queries.retry(queries, self.now),
@@ -105,7 +107,8 @@ impl Session {
         }
     }
 
-    /// Where not all that are unknown fit into the answer, each of the others may be one.
+    /// Handles the reply to a Kill, which lists the tasks that the master does not know. If that list is incomplete,
+    /// the session reconciles the other killed tasks.
     fn on_unknown_tasks(&mut self, mut killed: Vec<TaskId>, answers: Vec<Answer>, more: bool) {
         let answered: BTreeSet<&TaskId> = answers.iter().map(Answer::task).collect();
         killed.retain(|task| !answered.contains(task));
@@ -125,7 +128,7 @@ impl Session {
             Outgoing::Ask { ticket, .. } => {
                 self.out.push(Effect::Answer { ticket, result: Err(Unanswered::Refused(refusal)) });
             }
-            // The scheduler believes what the store lacks, so nothing that it has decided since may leave.
+            // The scheduler's copy now differs from the stored state, so none of its later calls may be sent.
             Outgoing::WriteState { .. } => self.stop(Outcome::Refused(refusal)),
             _ => self.deliver(SchedulerEvent::Refused { call: name, refusal }),
         }

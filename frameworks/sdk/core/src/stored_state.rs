@@ -1,7 +1,7 @@
 //! Receives and writes the stored state of a named framework.
 //!
-//! One write is under way at a time, and the changes of later batches gather for the next. Calls and acknowledgements
-//! wait for the version that has all changes before them.
+//! One write is in flight at a time, and later changes are collected for the next write. Each call and acknowledgement
+//! waits until all changes before it are stored.
 
 use crate::{Outcome, Session, outgoing::Outgoing};
 use proto_types::{
@@ -12,11 +12,11 @@ use proto_types::{
 
 #[derive(Debug, Default)]
 pub(crate) struct StoredState {
-    /// The parts that have arrived on the present stream, with their version.
+    /// The version and the entries that have arrived on the current stream so far.
     received: Option<(u64, Entries)>,
-    /// The latest version that the master has stored. None: the scheduler has not been active yet.
+    /// The latest version that the master has stored. It is `None` until the scheduler first becomes active.
     stored: Option<u64>,
-    /// The write of the next version. It is repeated unchanged until it is answered.
+    /// The changes that make the next version. The session repeats this write unchanged until the master answers.
     next: Option<Changes>,
     gathered: Changes,
 }
@@ -26,7 +26,7 @@ impl StoredState {
         self.stored
     }
 
-    /// The version that has all changes so far, unless that is stored.
+    /// The version that will contain all changes so far. Returns `None` if they are all stored.
     pub(crate) fn awaited_version(&self) -> Option<u64> {
         let unstored = u64::from(self.next.is_some()) + u64::from(!self.gathered.0.is_empty());
         self.stored.filter(|_| unstored > 0).map(|stored| stored + unstored)
@@ -49,7 +49,7 @@ impl StoredState {
 }
 
 impl Session {
-    /// All parts have arrived, because the subscription stands.
+    /// Delivers the received state. It is complete, because the master sends it before it confirms the subscription.
     pub(crate) fn deliver_state(&mut self) {
         if let Some((version, entries)) = self.state.received.take() {
             self.state.stored = Some(version);

@@ -1,25 +1,25 @@
-//! What is known of the framework's tasks.
+//! Tracks the state of the framework's tasks.
 
 use proto_types::{AgentId, KillPolicy, TaskId, TaskState, TaskStatus, status::MASTER_SEQUENCES};
 use std::collections::{BTreeMap, VecDeque};
 
-/// Tasks that are over and still remembered, so that a report that comes again is known as such. Fewer would let a
-/// late repetition through to the scheduler as news.
+/// How many ended tasks the session remembers in order to detect duplicate updates. A duplicate for a forgotten task
+/// reaches the scheduler again.
 const ENDED_TASKS_MAX: usize = 20_000;
 
-/// Tasks of which nothing is known and that the scheduler wants killed. What it wants beyond is asked for once.
+/// How many kills of untracked tasks the session remembers. Further kills are sent once, but never repeated.
 const PENDING_KILLS_MAX: usize = 10_000;
 
-/// How far a task's launch has come.
+/// The progress of a task's launch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
-    /// It was asked for; there is no verdict yet.
+    /// The launch is queued or sent, and has no verdict yet.
     Launching,
-    /// Whether it was launched is unknown; the master is asked.
+    /// The outcome of the launch is unknown, so the session reconciles the task.
     Unresolved,
-    /// It was accepted; there is no report yet.
+    /// The master accepted the launch, but no status has arrived yet.
     Accepted,
-    /// This was the last report.
+    /// A status has arrived. These are the values of the latest one.
     Reported { state: TaskState, healthy: Option<bool> },
 }
 
@@ -28,36 +28,39 @@ pub(crate) enum Phase {
 pub(crate) struct Task {
     pub(crate) phase: Phase,
     agent: Option<AgentId>,
-    /// Numbers of the last updates delivered: the agent's, the master's.
+    /// The sequence numbers of the last delivered updates: first the agent's, then the master's.
     delivered: [u64; 2],
-    /// Numbers of the last updates that the scheduler is done with.
+    /// The sequence numbers of the last updates that the scheduler has handled, in the same order.
     handled: [u64; 2],
-    /// Counts the reports delivered: whoever asked before one of them has an old answer.
+    /// Grows with each change of the task. The answer to a query that was sent at a lower version may be outdated.
     pub(crate) version: u64,
-    /// The scheduler wants it killed; with the least time that it ever gave it.
+    /// Set if the scheduler has killed the task. It holds the shortest times of all its kills.
     kill: Option<KillPolicy>,
 }
 
-/// What is to be done with an update.
+/// What the session does with an update.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Admission {
-    /// It is news.
+    /// The update is new, so the scheduler gets it.
     Deliver,
-    /// The scheduler has handled it, and the acknowledgement was lost: acknowledge up to here.
+    /// The scheduler has handled the update, but the acknowledgement was lost. The session acknowledges up to this
+    /// sequence number again.
     Acknowledge(u64),
-    /// Another report has told the scheduler of the task's end. Acknowledge this one once that is handled.
+    /// An earlier status has told the scheduler of the task's end. The session acknowledges this update once the
+    /// scheduler has handled that status.
     AfterEnd,
-    /// It was delivered and is not acknowledged yet.
+    /// The update was already delivered, and still waits for its acknowledgement.
     Drop,
 }
 
-/// What is known of the framework's tasks.
+/// The tasks that the session tracks.
 #[derive(Debug)]
 pub(crate) struct Tasks {
     by_id: BTreeMap<TaskId, Task>,
-    /// Those that are over, the oldest first.
+    /// The ended tasks, oldest first.
     ended: VecDeque<TaskId>,
-    /// Those wanted killed before anything was heard of them: an earlier scheduler's, on agents that are away.
+    /// The kills of tasks that the session does not track yet, such as an earlier scheduler's tasks on disconnected
+    /// agents.
     pending_kills: BTreeMap<TaskId, KillPolicy>,
     max: usize,
 }
@@ -72,7 +75,7 @@ impl Task {
     }
 }
 
-/// Which of the two ranges of numbers this belongs to.
+/// Returns 0 for a sequence number of the agent, and 1 for one of the master.
 fn sequence_range(sequence: u64) -> usize {
     usize::from(sequence >= MASTER_SEQUENCES)
 }
@@ -106,19 +109,20 @@ impl Tasks {
         self.by_id.insert(task, Task::new(Phase::Launching, agent));
     }
 
-    /// The launch was accepted. Says how the task is to be killed if it is, now that this can be asked for.
+    /// Records that the master accepted the launch. Returns the policy of a kill that has waited for this verdict.
     pub(crate) fn mark_accepted(&mut self, task: &TaskId) -> Option<KillPolicy> {
         let task = self.by_id.get_mut(task)?;
         if !matches!(task.phase, Phase::Launching | Phase::Unresolved) {
             return None;
         }
         task.phase = Phase::Accepted;
-        // What was asked before says nothing of the launch.
+        // Queries that were sent before the verdict may have missed the launch.
         task.version += 1;
         task.kill
     }
 
-    /// Forgets a task that was never launched; false if reports say otherwise.
+    /// Forgets a task that was never launched. Returns false if the task is not tracked, or if a status shows that it
+    /// was launched.
     pub(crate) fn forget_unreported(&mut self, task: &TaskId) -> bool {
         let unreported = self.by_id.get(task).is_some_and(|task| !matches!(task.phase, Phase::Reported { .. }));
         if unreported {
@@ -127,7 +131,8 @@ impl Tasks {
         unreported
     }
 
-    /// Nobody knows whether it was launched; false if reports say so.
+    /// Records that the outcome of the launch is unknown. Returns false if the task is not tracked, or is known to be
+    /// launched.
     pub(crate) fn mark_unresolved(&mut self, task: &TaskId) -> bool {
         let Some(task) = self.by_id.get_mut(task) else { return false };
         let unknown = matches!(task.phase, Phase::Launching | Phase::Unresolved);
@@ -137,7 +142,8 @@ impl Tasks {
         unknown
     }
 
-    /// Notes that the scheduler wants this task killed. False if its launch must be answered first, or it is over.
+    /// Records that the scheduler wants to kill this task. Returns whether to send the kill now: not if the task has
+    /// ended, or if its launch has no verdict yet.
     pub(crate) fn want_killed(&mut self, task: &TaskId, policy: KillPolicy) -> bool {
         let Some(task) = self.by_id.get_mut(task) else {
             if let Some(kill) = self.pending_kills.get_mut(task) {
@@ -154,7 +160,7 @@ impl Tasks {
         !matches!(task.phase, Phase::Launching | Phase::Unresolved)
     }
 
-    /// Those that the scheduler wants killed and that are not over.
+    /// The tasks that the scheduler has killed and that have not ended.
     pub(crate) fn to_be_killed(&self) -> Vec<(TaskId, KillPolicy)> {
         let with_policy = |(id, task): (&TaskId, &Task)| {
             let launched = matches!(task.phase, Phase::Accepted | Phase::Reported { .. });
@@ -168,19 +174,19 @@ impl Tasks {
         self.by_id.get(task).filter(|task| !task.has_ended())?.kill
     }
 
-    /// Those that were launched, or may have been, and are not over.
+    /// The tasks that may have been launched and have not ended.
     pub(crate) fn to_be_reconciled(&self) -> Vec<(TaskId, Option<AgentId>)> {
         let needs_reconciliation = |task: &Task| !task.has_ended() && task.phase != Phase::Launching;
         let tasks = self.by_id.iter().filter(|(_, task)| needs_reconciliation(task));
         tasks.map(|(id, task)| (id.clone(), task.agent.clone())).collect()
     }
 
-    /// Whether the scheduler wanted a task killed of which nothing was heard yet.
+    /// Whether the scheduler has killed this task while the session did not track it.
     pub(crate) fn has_pending_kill(&self, task: &TaskId) -> bool {
         self.pending_kills.contains_key(task)
     }
 
-    /// The task, which may be heard of for the first time.
+    /// Returns the task's entry, and creates it if the task is new.
     fn entry(&mut self, id: &TaskId) -> &mut Task {
         let pending_kills = &mut self.pending_kills;
         self.by_id.entry(id.clone()).or_insert_with(|| {
@@ -190,7 +196,8 @@ impl Tasks {
         })
     }
 
-    /// Whether an update is news; if so, it is noted. `is_explicit`: the scheduler acknowledges updates itself.
+    /// Decides what to do with an update, and records it if it is new. `is_explicit` says whether the scheduler
+    /// acknowledges updates itself.
     pub(crate) fn admit(&mut self, status: &TaskStatus, is_explicit: bool) -> Admission {
         let task = self.entry(&status.task);
         let index = sequence_range(status.sequence);
@@ -213,7 +220,7 @@ impl Tasks {
         Admission::Deliver
     }
 
-    /// Notes a report that is delivered.
+    /// Records a status that the scheduler gets.
     pub(crate) fn record_status(&mut self, status: &TaskStatus) {
         let task = self.entry(&status.task);
         let had_ended = task.has_ended();
@@ -232,7 +239,7 @@ impl Tasks {
         }
     }
 
-    /// The scheduler is done with an update.
+    /// Records that the scheduler has handled an update.
     pub(crate) fn mark_handled(&mut self, task: &TaskId, sequence: u64) {
         if let Some(task) = self.by_id.get_mut(task) {
             let index = sequence_range(sequence);
@@ -240,7 +247,7 @@ impl Tasks {
         }
     }
 
-    /// There is no such task.
+    /// Forgets a task that the master does not know. An ended task stays, so that duplicate updates are still detected.
     pub(crate) fn forget(&mut self, task: &TaskId) {
         self.pending_kills.remove(task);
         if self.by_id.get(task).is_some_and(|task| !task.has_ended()) {

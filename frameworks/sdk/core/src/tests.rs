@@ -1,4 +1,4 @@
-//! Sessions in a small world: a master that says what a test has it say.
+//! Tests a session against a scripted master.
 
 use crate::{CallEnd, CallId, Config, Effect, Input, Moment, Outcome, Session, StreamEnd, StreamId, UserCall};
 use proto_types::{
@@ -94,7 +94,7 @@ impl World {
         world
     }
 
-    /// A world whose subscription stands.
+    /// A world whose session is subscribed.
     fn subscribed() -> Self {
         let mut world = Self::new();
         world.accept_subscription();
@@ -135,7 +135,7 @@ impl World {
     fn advance(&mut self, time: Duration) {
         self.now += time;
         self.handle(Input::Tick);
-        // A deadline that a tick does not move would have a shell tick for ever.
+        // If a tick left the deadline in the past, a shell would tick in a busy loop.
         let due = self.session.next_deadline();
         assert!(due.is_none_or(|due| due > Monotonic(self.now)), "{due:?} is due at {:?}", self.now);
     }
@@ -190,7 +190,7 @@ impl World {
         self.end_stream(StreamEnd::Broken("broken".to_owned()));
     }
 
-    /// The next call, which must be there.
+    /// Takes the next call. Panics if there is none.
     fn call(&mut self) -> (CallId, Call) {
         let (id, _, call) = self.calls.pop_front().expect("a call was made");
         (id, call)
@@ -210,7 +210,7 @@ impl World {
         assert!(matches!(self.delivered.pop_front(), Some(SchedulerEvent::Offers(_))));
     }
 
-    /// Asks for a launch on a fresh offer, and answers with the call.
+    /// Launches a task on a new offer, and returns the Accept call.
     fn launch(&mut self, task: &str) -> (CallId, Call) {
         let id = format!("offer-{task}");
         self.offer(&id);
@@ -218,7 +218,7 @@ impl World {
         self.call()
     }
 
-    /// A task that was launched and accepted.
+    /// Launches a task, and lets the master accept it.
     fn launched(&mut self, task: &str) {
         let (call, _) = self.launch(task);
         self.reply(call, verdicts(&[(task, None)]));
@@ -229,7 +229,7 @@ impl World {
         self.handle(Input::Handled);
     }
 
-    /// The states that the scheduler was told, and nothing else.
+    /// Takes the delivered updates. Panics if any other event was delivered.
     fn states(&mut self) -> Vec<(String, TaskState)> {
         self.delivered
             .drain(..)
@@ -241,7 +241,7 @@ impl World {
             .collect()
     }
 
-    /// The next acknowledgements, for which it may have to wait.
+    /// Takes and answers the next Acknowledge call. Time advances if that call is not due yet.
     fn acknowledged(&mut self) -> Vec<(String, u64)> {
         if self.calls.is_empty() {
             self.advance(Duration::from_millis(10));

@@ -1,15 +1,16 @@
-//! Reports on tasks, each delivered once, and their acknowledgements.
+//! Delivers each status update once, and acknowledges it after the scheduler has handled it.
 
 use crate::{Session, tasks::Admission};
 use proto_types::{SchedulerEvent, TaskId, TaskStatus, status::MASTER_SEQUENCES};
 use std::collections::{BTreeMap, VecDeque};
 
-/// Acknowledgements, for each task and range of numbers up to a number.
+/// The acknowledgements that are not sent yet. Each one also covers the task's earlier updates from the same source,
+/// which is the agent or the master.
 #[derive(Debug, Default)]
 pub(crate) struct Acknowledgements {
-    /// Of what was delivered and may not have been handled yet.
+    /// The updates that were delivered, but that the scheduler may not have handled yet.
     delivered: Vec<(TaskId, u64)>,
-    /// Those that wait until a version of the state is stored, each with that version.
+    /// The acknowledgements that wait for a write of the state, as state version, task and sequence number.
     unstored: VecDeque<(u64, TaskId, u64)>,
     ready: BTreeMap<(TaskId, bool), u64>,
     /// Whether the scheduler is still handling an update or an answer.
@@ -21,12 +22,12 @@ impl Acknowledgements {
         self.delivered.is_empty() && self.unstored.is_empty() && self.ready.is_empty()
     }
 
-    /// How many may leave.
+    /// The number of acknowledgements that are ready to be sent.
     pub(crate) fn ready_count(&self) -> usize {
         self.ready.len()
     }
 
-    /// Sends these again.
+    /// Queues the acknowledgements of a lost call again.
     pub(crate) fn retry(&mut self, batch: Vec<(TaskId, u64)>) {
         for (task, sequence) in batch {
             self.add(task, sequence);
@@ -81,7 +82,7 @@ impl Session {
         }
     }
 
-    /// Everything delivered was handled by the scheduler.
+    /// Acknowledges the delivered updates, because the scheduler has handled them.
     pub(crate) fn on_handled(&mut self) {
         self.acknowledgements.is_handling = false;
         for (task, sequence) in std::mem::take(&mut self.acknowledgements.delivered) {
@@ -97,7 +98,7 @@ impl Session {
         }
     }
 
-    /// Lets the acknowledgements leave that have waited for this version of the state.
+    /// Releases the acknowledgements that have waited for this version of the state.
     pub(crate) fn release_acknowledgements(&mut self, stored: u64) {
         while let Some((_, task, sequence)) =
             self.acknowledgements.unstored.pop_front_if(|(version, ..)| *version <= stored)

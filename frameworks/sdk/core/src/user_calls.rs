@@ -4,7 +4,7 @@ use crate::{Effect, STOP_TIMEOUT, Session, Stopping, TEARDOWN_TIMEOUT, Unanswere
 use proto_types::{Filters, KillPolicy, OfferId, Role, SchedulerEvent, TaskId, reconcile::Query, scheduling::Refusal};
 use std::{collections::BTreeSet, time::Duration};
 
-/// Calls that may wait for a connection. Launches, refusals and kills are never dropped for this limit.
+/// The maximum number of queued calls. Accept, Decline, Kill and Teardown are queued even above this limit.
 const WAITING_MAX: usize = 10_000;
 
 impl Session {
@@ -35,14 +35,14 @@ impl Session {
             }
             UserCall::Stop if self.stopping.as_ref().is_some_and(|stopping| !stopping.teardown) => {}
             UserCall::Stop => {
-                // Whoever stops while a teardown is under way does not wait for it any longer.
+                // A stop during a teardown ends the session at once, without the teardown's answer.
                 let timeout = if self.stopping.is_some() { Duration::ZERO } else { STOP_TIMEOUT };
                 self.stopping = Some(Stopping { teardown: false, deadline: self.now + timeout });
             }
         }
     }
 
-    /// Puts a call that is not merged with others behind the ones before it.
+    /// Appends a call to the queue without merging it. If the queue is full, the call fails.
     pub(crate) fn enqueue(&mut self, call: Outgoing) {
         if self.calls.queue_length() < WAITING_MAX || matches!(call, Outgoing::Teardown) {
             return self.calls.push(call);
@@ -100,7 +100,7 @@ impl Session {
         }
     }
 
-    /// The master may have changed before the agent heard of the kills.
+    /// Repeats all kills, because the old master may have failed before it passed them to the agents.
     pub(crate) fn kill_again(&mut self) {
         for (task, policy) in self.tasks.to_be_killed() {
             self.calls.kill(vec![task], policy);

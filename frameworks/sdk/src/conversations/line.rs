@@ -7,7 +7,7 @@ use std::{fmt, sync::LazyLock};
 static PROTOS: LazyLock<DescriptorPool> =
     LazyLock::new(|| DescriptorPool::decode(proffer_proto::DESCRIPTORS).expect("the committed descriptors are valid"));
 
-/// Words, and the text after the colon.
+/// A line consists of words, and optionally a colon and a body.
 pub(super) struct Line {
     head: String,
     pub(super) body: String,

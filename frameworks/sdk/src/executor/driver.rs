@@ -16,13 +16,13 @@ use tokio::sync::mpsc;
 use tokio_stream::{StreamExt, wrappers::ReceiverStream};
 use tonic::{Code, Status, Streaming, transport::Channel};
 
-/// Reports taken at once.
+/// The maximum number of commands in a batch.
 const BATCH_MAX: usize = 256;
-/// Messages to the agent that may wait; then the executor waits.
+/// The maximum number of queued messages to the agent. When the queue is full, the driver waits.
 const OUTGOING_MAX: usize = 64;
 /// The largest event that is accepted. A task group with its sandboxes' paths can exceed gRPC's default of 4 MiB.
 const EVENT_BYTES_MAX: usize = 64 << 20;
-/// How often an agent that is away is looked for: often enough that a restart is hardly noticed.
+/// The pauses between attempts to reach the agent. They are short, so that a restart of the agent causes little delay.
 const RETRY: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 
 /// Why an executor could not start or had to stop.
@@ -87,14 +87,15 @@ struct Driver<'a, E> {
     executor: &'a mut E,
     reporter: Reporter,
     commands: mpsc::Receiver<Command>,
-    /// What handlers asked for.
+    /// The commands of handlers and reporters that are not carried out yet.
     pending: VecDeque<Command>,
     updates: Updates,
     stopping: bool,
 }
 
 impl<E: Executor> Driver<'_, E> {
-    /// Connects and talks until the connection breaks (false) or the executor has ended (true).
+    /// Connects to the agent and exchanges messages. Returns true if the executor has finished, and false if the
+    /// connection was closed.
     async fn attach(&mut self) -> Result<bool, Status> {
         let socket = self.reporter.environment().socket.clone();
         let channel = proffer_client::channel::unix(socket)
@@ -178,7 +179,7 @@ impl<E: Executor> Driver<'_, E> {
         }
     }
 
-    /// Sends what handlers and tasks asked for.
+    /// Carries out the pending commands.
     async fn flush(&mut self, outgoing: &mpsc::Sender<v1::ExecutorCall>) -> Result<(), mpsc::error::SendError<()>> {
         let mut updates = Vec::new();
         let mut messages = Vec::new();
@@ -205,7 +206,7 @@ impl<E: Executor> Driver<'_, E> {
         Ok(())
     }
 
-    /// Waits while the agent is away, and keeps the reports that come meanwhile.
+    /// Waits before the next connection attempt. Updates are kept meanwhile, and messages are dropped.
     async fn wait(&mut self, wait: Duration) {
         let deadline = tokio::time::Instant::now() + wait;
         loop {

@@ -1,4 +1,4 @@
-//! What the agent tells an executor at its start.
+//! Reads the settings that the agent passes to an executor.
 
 use proto_types::{ExecutorId, FrameworkId};
 use std::{env, path::PathBuf};
@@ -24,7 +24,7 @@ pub struct Environment {
 pub struct InvalidEnvironment {
     /// The variable's name.
     pub name: &'static str,
-    /// What is wrong with it.
+    /// What is wrong with the variable.
     pub message: String,
 }
 

@@ -1,4 +1,4 @@
-//! A task as an executor is asked to start it.
+//! The description of a task that an executor must start.
 
 use crate::TaskInfo;
 use proto_types::executor_messages;
@@ -9,9 +9,9 @@ use std::{path::PathBuf, sync::Arc};
 /// This struct will never get new fields, so executors and their tests can construct and destructure it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskLaunch {
-    /// The task.
+    /// The task's description.
     pub task: Arc<TaskInfo>,
-    /// Its own directory, with its volumes. It belongs to the executor's user.
+    /// The task's sandbox directory, which contains its volumes. It belongs to the executor's user.
     pub sandbox: PathBuf,
     /// The user to run the task as, unless its command names one.
     pub user: Option<String>,

@@ -21,7 +21,7 @@ use std::{
 };
 use tokio::sync::mpsc;
 
-/// Reports and messages that may wait for the driver; whoever sends more waits.
+/// The maximum number of queued updates and messages. When the queue is full, a [`Reporter`] waits.
 const COMMANDS_MAX: usize = 1024;
 
 /// The handlers of an executor. The driver calls one at a time. A handler must not block.
@@ -49,7 +49,7 @@ pub trait Executor: Send {
     /// Kill all tasks without draining them, then call [`Context::stop`].
     fn shutdown(&mut self, context: &mut Context<'_>, grace: Option<Duration>);
 
-    /// The framework was removed, so what the executor kept for it may be deleted. By default, this calls
+    /// The framework was removed, so the executor may delete its data for that framework. By default, this calls
     /// [`Executor::shutdown`].
     fn framework_removed(&mut self, context: &mut Context<'_>) {
         self.shutdown(context, None);
@@ -110,7 +110,7 @@ impl Reporter {
     /// If an update exceeds 512 KiB, the driver replaces its content with an error message and turns FINISHED into
     /// FAILED.
     pub async fn update(&self, status: TaskStatus) {
-        // Without a driver the process is about to end, and nobody is left to tell.
+        // Sending only fails if the driver has stopped, and then the process is about to exit.
         let _ = self.commands.send(Command::Update(Box::new(status))).await;
     }
 

@@ -1,16 +1,16 @@
-//! Reports on an executor's tasks, kept until the agent has them on disk.
+//! Keeps an executor's status updates until the agent has stored them.
 
 use proffer_proto::convert::executor_messages::check_update_size;
 use proto_types::{TaskId, TaskState, TaskStatus, executor_messages::NumberedStatus};
 use std::collections::{BTreeMap, VecDeque};
 
-/// Reports on an executor's tasks, kept until the agent has them on disk.
+/// The unacknowledged updates of all tasks.
 #[derive(Debug, Default)]
 pub(super) struct Updates {
     by_task: BTreeMap<TaskId, TaskUpdates>,
 }
 
-/// What is known of one task.
+/// The updates of one task.
 #[derive(Debug, Default)]
 struct TaskUpdates {
     last_number: u64,
@@ -19,7 +19,7 @@ struct TaskUpdates {
 }
 
 impl Updates {
-    /// A task is this executor's now. False if it was before.
+    /// Starts to track a task. Returns false if the task is already tracked.
     pub(super) fn add_task(&mut self, task: &TaskId) -> bool {
         let known = self.by_task.contains_key(task);
         if !known {
@@ -28,8 +28,8 @@ impl Updates {
         !known
     }
 
-    /// Numbers a report and keeps it. None for a task that is none of this executor's or is over: nothing follows a
-    /// terminal state.
+    /// Numbers an update and keeps it. Returns `None` if the task is unknown or has ended, because no update may follow
+    /// a terminal state.
     pub(super) fn add(&mut self, status: TaskStatus) -> Option<NumberedStatus> {
         let updates = self.by_task.get_mut(&status.task)?;
         if updates.has_ended {
@@ -42,7 +42,8 @@ impl Updates {
         Some(numbered)
     }
 
-    /// The agent has these on disk. A task that is over and of which it has all is forgotten.
+    /// Drops the task's updates up to `number`, because the agent has stored them. An ended task is forgotten with its
+    /// last update.
     pub(super) fn acknowledge(&mut self, task: &TaskId, number: u64) {
         let Some(updates) = self.by_task.get_mut(task) else { return };
         while updates.unacknowledged.front().is_some_and(|first| first.number <= number) {
@@ -53,7 +54,7 @@ impl Updates {
         }
     }
 
-    /// The tasks that are not over.
+    /// The tasks that have not ended.
     pub(super) fn active(&self) -> Vec<TaskId> {
         self.by_task.iter().filter(|(_, updates)| !updates.has_ended).map(|(task, _)| task.clone()).collect()
     }
@@ -62,7 +63,7 @@ impl Updates {
         self.by_task.values().flat_map(|updates| updates.unacknowledged.iter().cloned()).collect()
     }
 
-    /// Whether every task is over and the agent has all reports.
+    /// Whether all tasks have ended and the agent has stored all updates.
     pub(super) fn is_finished(&self) -> bool {
         self.by_task.is_empty()
     }

@@ -1,4 +1,5 @@
-//! The public types of a launch. They keep their shape, while the cores' types of the same names may grow.
+//! The public types of a launch. Their fields never change, while the internal types of the same names may get new
+//! ones.
 
 mod convert;
 mod task_info;
@@ -11,21 +12,21 @@ use std::sync::Arc;
 /// Tasks to be launched together on one agent by one executor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Launch {
-    /// The executor; none: the built-in one.
+    /// The custom executor. `None` means the built-in executor.
     pub executor: Option<ExecutorInfo>,
-    /// The tasks.
+    /// The tasks to launch.
     pub tasks: Vec<Arc<TaskInfo>>,
-    /// Whether they live and die together: if one fails or is killed, so are the others.
+    /// Whether the tasks form a group. If one task of a group fails or is killed, the others are killed too.
     pub group: bool,
 }
 
-/// What is done with offers of one agent.
+/// Accepts offers of one agent, and names the tasks to launch on them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Acceptance {
-    /// The offers, all of one agent.
+    /// The ids of the offers. They must all belong to one agent.
     pub offers: Vec<OfferId>,
-    /// What is launched, in order; none: the offers are refused.
+    /// The launches, in order. An empty list declines the offers.
     pub launches: Vec<Launch>,
-    /// For what is left over.
+    /// The filters for the resources that the launches do not use.
     pub filters: Filters,
 }

@@ -17,9 +17,9 @@ use std::time::Duration;
 
 /// The label that holds [`TaskInfo::keep_place`]. It exists only in this type, and is never sent.
 pub(super) const KEEP_PLACE: &str = "proffer.keep_place_ms";
-/// The same for [`TaskInfo::demand_id`].
+/// The label that holds [`TaskInfo::demand_id`]. It is never sent either.
 pub(super) const DEMAND_ID: &str = "proffer.demand_id";
-/// The same for [`TaskInfo::login`], as `UID:GID:UMASK`.
+/// The label that holds [`TaskInfo::login`], as `UID:GID:UMASK`. It is never sent either.
 pub(super) const LOGIN: &str = "proffer.login";
 
 /// A task as its framework describes it.
@@ -28,27 +28,27 @@ pub(super) const LOGIN: &str = "proffer.login";
 /// as [`Self::successor_of`] and [`Self::exclusive_cores`]. The labels and the environment hold their values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskInfo {
-    /// Its id, never used before by its framework.
+    /// The task's id. The framework must never have used it before.
     pub id: TaskId,
-    /// For people.
+    /// The task's display name.
     pub name: String,
-    /// What it gets.
+    /// The resources that the task gets.
     pub resources: Resources,
-    /// What it runs.
+    /// The command that the task runs.
     pub command: Command,
-    /// What it runs in; none: a process of the agent.
+    /// The task's container. Without one, the task runs as a process on the agent's machine.
     pub container: Option<Container>,
-    /// How its health is found out.
+    /// The task's health check.
     pub health_check: Option<HealthCheck>,
-    /// How long it gets to end.
+    /// How much time the task gets to stop after a kill.
     pub kill_policy: KillPolicy,
-    /// After so long it is killed and FAILED.
+    /// The time limit. After it, the agent kills the task and reports it as FAILED.
     pub max_completion_time: Option<Duration>,
-    /// Free-form.
+    /// Labels of your choice.
     pub labels: Labels,
-    /// For the framework's own executor.
+    /// Data for a custom executor.
     pub data: Vec<u8>,
-    /// How others find it.
+    /// The task's service discovery information.
     pub discovery: Option<Discovery>,
 }
 
@@ -113,7 +113,7 @@ impl TaskInfo {
         self.resources.iter().filter_map(|resource| resource.kind.volume.as_ref())
     }
 
-    /// The persistent volumes that the task mounts although they are among the resources of another task of its group.
+    /// The persistent volumes that the task mounts from the resources of another task in its group.
     pub fn borrowed_volumes(&self) -> impl Iterator<Item = &VolumeId> {
         let mounted = self.command.directories.iter().filter_map(|directory| match &directory.source {
             DirectorySource::Volume(id) => Some(id),
@@ -122,13 +122,13 @@ impl TaskInfo {
         mounted.filter(|id| self.own_volumes().all(|own| own != *id))
     }
 
-    /// The id of the first task of its chain. None: it is not a successor.
+    /// The id of the first task in this task's chain. Returns `None` if the task is not a successor.
     #[must_use]
     pub fn successor_of(&self) -> Option<&str> {
         self.labels.get(SUCCESSOR_OF).map(String::as_str)
     }
 
-    /// Makes it a successor in the chain that begins with this task.
+    /// Makes this task a successor in the chain that begins with `first`.
     pub fn follow(&mut self, first: &TaskId) {
         self.labels.insert(SUCCESSOR_OF.to_owned(), first.to_string());
     }
@@ -136,7 +136,7 @@ impl TaskInfo {
     /// How much the task may use above its resources.
     ///
     /// # Errors
-    /// Its [`LIMITS`] is malformed, or a limit is below its resources.
+    /// The label [`LIMITS`] is malformed, or a limit is below the task's resources.
     pub fn limits(&self) -> Result<ResourceLimits, InvalidLimits> {
         let limits = old_forms::limits(&self.labels)?;
         limits.check(self.resources.scalar(&ResourceName::Cpus), self.resources.scalar(&ResourceName::Mem))?;
@@ -152,20 +152,21 @@ impl TaskInfo {
         }
     }
 
-    /// The most cpus that the task may use. None: all idle ones. Invalid limits count as absent.
+    /// The maximum number of CPUs that the task may use. `None` means all idle CPUs. Invalid limits are ignored.
     #[must_use]
     pub fn cpu_limit(&self) -> Option<Scalar> {
         self.limits().ok()?.cpus?.amount()
     }
 
-    /// The most MiB that the task may use: its limit, or else its `mem`. None: unlimited.
+    /// The maximum memory of the task in MiB: its limit, or else its `mem`. `None` means unlimited.
     #[must_use]
     pub fn memory_limit(&self) -> Option<Scalar> {
         let requested = Limit::Amount(self.resources.scalar(&ResourceName::Mem));
         self.limits().unwrap_or_default().mem.unwrap_or(requested).amount().filter(|amount| *amount > Scalar::ZERO)
     }
 
-    /// Whether its limits allow more memory than it requests. Such tasks are killed first if the machine's memory is full.
+    /// Whether the task's limits allow more memory than it requests. Such tasks are killed first if the machine's
+    /// memory is full.
     #[must_use]
     pub fn may_exceed_memory(&self) -> bool {
         let limit = self.limits().unwrap_or_default().mem;
@@ -183,14 +184,14 @@ impl TaskInfo {
         self.set_switch(EXCLUSIVE_CORES, on);
     }
 
-    /// The cores that the agent assigned to the task. Empty: the task is not pinned.
+    /// The cores that the agent assigned to the task. The list is empty if the task is not pinned to cores.
     #[must_use]
     pub fn assigned_cores(&self) -> Vec<u32> {
         let list = self.command.environment.get(CORES).filter(|_| self.exclusive_cores());
         list.and_then(|list| list.split(',').map(|core| core.parse().ok()).collect()).unwrap_or_default()
     }
 
-    /// Sets [`Self::assigned_cores`]. This is for agents, which replace whatever a framework has set.
+    /// Sets [`Self::assigned_cores`]. Only agents need this. They overwrite any value that a framework has set.
     pub fn set_assigned_cores(&mut self, cores: &[u32]) {
         if cores.is_empty() {
             // A job may have inherited the variable from the job that submitted it.
@@ -230,7 +231,7 @@ impl TaskInfo {
         self.labels.insert(REPORT_OUTPUT.to_owned(), u8::from(on).to_string());
     }
 
-    /// How many MiB are kept of each of stdout and stderr. None: the agent's setting.
+    /// How many MiB of stdout, and how many of stderr, the agent keeps. `None` means the agent's default.
     ///
     /// # Errors
     /// The task has a malformed [`KEEP_OUTPUT`].
@@ -243,7 +244,7 @@ impl TaskInfo {
         self.command.environment.insert(KEEP_OUTPUT.to_owned(), mebibytes.to_string());
     }
 
-    /// The private IPC namespace that the task requests. None: it requests none.
+    /// The private IPC namespace that the task requests, if any.
     ///
     /// # Errors
     /// The task has a malformed [`PRIVATE_IPC`].
@@ -251,7 +252,7 @@ impl TaskInfo {
         old_forms::private_ipc(&self.command.environment)
     }
 
-    /// The part of this task that an agent with this task format cannot read, for people.
+    /// Names the setting of this task that an agent with the given task format cannot read, if there is one.
     #[must_use]
     pub fn unreadable(&self, format: u32, own_executor: bool) -> Option<String> {
         self.clone().into_typed().unreadable(format, own_executor)

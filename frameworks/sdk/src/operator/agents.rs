@@ -1,4 +1,4 @@
-//! What operators do to agents.
+//! The operator's calls that change agents.
 
 use super::{Operator, OperatorError, v1};
 use proffer_proto::convert::status::is_unknown_call;

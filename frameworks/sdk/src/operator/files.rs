@@ -1,4 +1,4 @@
-//! Files of a task's sandbox.
+//! Lists and reads the files in a task's sandbox.
 
 use super::{Operator, OperatorError, v1};
 use proffer_client::discovery::Leader;
@@ -59,7 +59,8 @@ impl Operator {
         Ok(entries)
     }
 
-    /// Whether a sandbox has other files than the task's output and hidden ones. `sandbox` has an empty path.
+    /// Whether a sandbox has any files apart from the task's output and hidden files. The path in `sandbox` must be
+    /// empty.
     ///
     /// # Errors
     /// There is no such task, or the call failed.

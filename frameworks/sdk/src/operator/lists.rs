@@ -1,8 +1,8 @@
-//! Whole lists, page by page.
+//! Reads complete lists, page by page.
 
 use super::{Operator, OperatorError, v1};
 
-/// The largest page there is: fewer round trips for long lists.
+/// The largest page size that the master allows. It minimises the round trips for long lists.
 pub(super) const PAGE_SIZE: u32 = 1000;
 
 /// Selects the tasks to list.
@@ -18,7 +18,7 @@ pub struct TaskFilter {
     pub active_only: bool,
 }
 
-/// Writes the method that collects all pages of a list.
+/// Expands to the body of a method that collects all pages of a list.
 macro_rules! pages {
     ($self:ident, $method:ident, $field:ident, |$page:ident| $request:expr) => {{
         let mut all = Vec::new();

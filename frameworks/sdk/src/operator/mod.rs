@@ -30,7 +30,7 @@ use proto_types::{
 use std::{future::Future, time::Duration};
 use tokio::time::timeout;
 
-/// The largest message taken: a page of a thousand records with long descriptions.
+/// The maximum size of an answer. A page may have a thousand records with long descriptions.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
 /// How long an answer may take.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -43,7 +43,7 @@ pub enum OperatorError {
     Unreachable {
         /// The addresses that the client tried.
         master: String,
-        /// Why.
+        /// The reason why no master answered.
         message: String,
     },
     /// No master is the leader.
@@ -58,7 +58,7 @@ pub enum OperatorError {
     /// The call failed.
     #[error("{message}")]
     Failed {
-        /// What the master said.
+        /// The description of the failure.
         message: String,
     },
 }
@@ -67,9 +67,9 @@ pub enum OperatorError {
 #[derive(Debug, Clone)]
 pub struct Operator {
     discovery: Discovery,
-    /// The master that answered last. At first, the first address.
+    /// The master that answered last. Before any answer, this is the first address.
     master: MasterAddress,
-    /// Gets the reason why a call has to wait for a leader.
+    /// The callback that gets the reason when a call has to wait for a leader.
     on_wait: Option<fn(&str)>,
 }
 
@@ -142,15 +142,15 @@ impl Operator {
         &self.master
     }
 
-    /// How it finds the leader, for Proffer's own commands.
+    /// The client's leader discovery. This method is for Proffer's own commands.
     #[doc(hidden)]
     #[must_use]
     pub fn discovery(&self) -> &Discovery {
         &self.discovery
     }
 
-    /// Waits until another master leads than the one that answered last. A stream from a leader that froze or vanished
-    /// does not end by itself for half a minute, so wait for this beside it.
+    /// Waits until the master that answered last is replaced as the leader. Await this alongside a stream, because a
+    /// stream from a frozen or vanished leader takes half a minute to end.
     pub async fn leader_changed(&self) {
         match self.discovery.connected() {
             Some(leader) => drop(self.discovery.replaced(&leader).await),
@@ -262,7 +262,8 @@ impl Operator {
         self.hand_over_subject(v1::hand_over_request::Subject::FrameworkId(framework.to_owned()), user).await
     }
 
-    /// Agrees to get a framework. Without this, only an operator can hand it over to the caller.
+    /// Agrees to become the owner of a framework. Without this consent, only an operator can hand the framework over to
+    /// the caller.
     ///
     /// # Errors
     /// The call failed, or the master is older than 0.6.
@@ -339,7 +340,8 @@ impl Operator {
                         }
                         None => OperatorError::NoLeader { master: leader.address },
                     };
-                    // The connection may have been an old one, and the next leader may be there already.
+                    // The first retry needs no pause, because the connection may have been stale, and a new leader may
+                    // already exist.
                     if std::mem::take(&mut is_first) {
                         continue;
                     }
@@ -352,14 +354,15 @@ impl Operator {
         }
     }
 
-    /// The error, and how long it is worth trying again.
+    /// Returns the error for a missing leader, and how long to keep retrying.
     fn unreachable(&self, missing: &NotFound) -> (OperatorError, Duration) {
         let waits = self.on_wait.is_some() || missing.retry_for > RESTART_TIME;
         let error = OperatorError::Unreachable { master: missing.addresses(), message: missing.explain() };
         (error, if waits { missing.retry_for } else { Duration::ZERO })
     }
 
-    /// Sorts a failed call. `Ok`: another master may do. `Err`: it is final.
+    /// Classifies a failed call. Returns `Ok` if a retry at another master may succeed, and `Err` if the failure is
+    /// final.
     fn on_failure(&self, status: &Status) -> Result<OperatorError, OperatorError> {
         let master = self.master.to_string();
         match read(status) {
@@ -368,7 +371,7 @@ impl Operator {
                 self.discovery.forget(leader);
                 Ok(OperatorError::NoLeader { master })
             }
-            // A master's own answers have no cause.
+            // A status without a source error comes from the master, and not from the connection.
             _ if std::error::Error::source(status).is_none() => {
                 Err(OperatorError::Failed { message: describe(status) })
             }

@@ -16,7 +16,8 @@ impl Operator {
         }
     }
 
-    /// All pages of volumes as one, which also says whether it is incomplete. None: the master is older than 0.4.
+    /// Returns all pages of volumes in one response, which also says whether the list is incomplete. Returns `None` if
+    /// the master is older than 0.4.
     ///
     /// # Errors
     /// A call failed.
@@ -33,7 +34,7 @@ impl Operator {
         Ok(None)
     }
 
-    /// None: the master lacks the call.
+    /// Reads one page of volumes. Returns `None` if the master does not support the call.
     async fn volume_page(&mut self, token: &str) -> Result<Option<v1::ListVolumesResponse>, OperatorError> {
         self.ask(|mut client| {
             let request = v1::ListVolumesRequest { page: Some(v1::Page { size: PAGE_SIZE, token: token.to_owned() }) };

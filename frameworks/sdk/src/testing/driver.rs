@@ -10,7 +10,7 @@ use proto_types::{ClusterId, FrameworkId, scheduling::NumberedEvent, time::Monot
 use std::{collections::BTreeMap, time::Duration};
 use tokio::sync::mpsc;
 
-/// How often the scheduler may react at one instant. More is taken for an endless loop.
+/// How often the scheduler may react while no time passes. More reactions count as an endless loop.
 const TURNS_MAX: usize = 20_000;
 
 #[derive(Debug)]

@@ -1,4 +1,4 @@
-//! What a test knows and decides about simulated tasks.
+//! The types that describe how simulated tasks start and end.
 
 use crate::TaskInfo;
 use executor_core::Exit;
@@ -9,9 +9,9 @@ use std::sync::Arc;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StartedTask {
-    /// Its description, as its executor got it.
+    /// The task's description, as its executor received it.
     pub info: Arc<TaskInfo>,
-    /// The hostname of its agent.
+    /// The hostname of the task's agent.
     pub hostname: String,
 }
 

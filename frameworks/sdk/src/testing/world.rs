@@ -75,8 +75,8 @@ impl<S: Scheduler> World<S> {
         driver.scheduler
     }
 
-    /// Starts a second scheduler with the same settings. If they have [`crate::Builder::named`], it waits until the first
-    /// one ends or is disconnected. Steps on the scheduler and its network still mean the first one.
+    /// Starts a second scheduler with the same settings. With [`crate::Builder::named`], it waits until the first one
+    /// ends or is disconnected. Steps that affect the scheduler or its network still apply to the first one.
     #[track_caller]
     pub fn start_standby(&mut self, scheduler: S) {
         assert!(self.driver.is_some(), "{NO_SCHEDULER}");
@@ -94,9 +94,9 @@ impl<S: Scheduler> World<S> {
         self.start_driver(handle, commands, scheduler);
     }
 
-    /// Adds another framework, in the role `competitor`. It fills all free room with tasks of these resources, and always
-    /// demands more. Each task runs for between half of `duration` and all of it, without a time limit. Observations
-    /// leave these tasks out.
+    /// Adds another framework, in the role `competitor`. It fills all free resources with tasks of this size, and
+    /// always demands more. Each task runs for between half of `duration` and all of it, without a time limit.
+    /// Observations such as [`World::running`] omit these tasks.
     #[track_caller]
     pub fn add_competitor(&mut self, resources: &str, duration: Duration) {
         let resources = parse_resources(resources);
@@ -359,7 +359,7 @@ impl<S: Scheduler> World<S> {
         &self.standby.as_ref().expect("the world has no standby; call World::start_standby first").scheduler
     }
 
-    /// The scheduler, for changes. This is not a step: call [`World::wake`] to let the scheduler react.
+    /// Gives mutable access to the scheduler. This is not a step, so call [`World::wake`] to let the scheduler react.
     #[track_caller]
     pub fn scheduler_mut(&mut self) -> &mut S {
         &mut self.driver.as_mut().expect(NO_SCHEDULER).scheduler
@@ -384,7 +384,7 @@ impl<S: Scheduler> World<S> {
         self.cluster.now()
     }
 
-    /// The ids of the tasks whose processes run, in the order of their starts. This includes disconnected agents.
+    /// The ids of the running tasks, in the order of their starts. This includes tasks on disconnected agents.
     #[must_use]
     pub fn running(&self) -> Vec<String> {
         self.cluster.running().into_iter().map(|number| self.cluster.started()[number].info.id.to_string()).collect()

@@ -1,4 +1,4 @@
-//! A master for tests: it accepts everything and says what the test has it say.
+//! A scripted master for tests. It accepts every call.
 
 use proffer_proto::v1::{
     self,
@@ -16,7 +16,7 @@ use tonic::{Request, Response, Status};
 pub(crate) type Events = mpsc::Sender<Result<v1::Event, Status>>;
 type Subscription = (v1::SubscribeRequest, Events);
 
-/// What a master was asked for.
+/// Counts the calls that the master has received.
 #[derive(Debug, Default, Clone, Copy)]
 pub(crate) struct Counts {
     pub(crate) accepts: usize,
@@ -70,7 +70,7 @@ impl Master {
         self.accepted.lock().await.recv().await.expect("a scheduler accepts")
     }
 
-    /// Offers so many times, some at once, and finishes what is launched.
+    /// Makes `total` offers in batches, and finishes the tasks that are launched on them.
     pub(crate) async fn offer_in_batches(self, total: usize, batch: usize) {
         let (_, events) = self.subscription().await;
         events.send(Ok(subscribed(1, "S1", false))).await.unwrap();
@@ -92,7 +92,7 @@ impl Master {
             let tasks: Vec<&str> = tasks.iter().map(String::as_str).collect();
             events.send(Ok(self::finished(number, &tasks))).await.unwrap();
         }
-        // The stream stays until the scheduler ends.
+        // The stream stays open until the scheduler ends.
         events.closed().await;
     }
 }
@@ -159,7 +159,7 @@ impl SchedulerService for Service {
 
     type SubscribeByNameStream = Self::SubscribeStream;
 
-    /// As a master before 0.6 answers.
+    /// Answers like a master before 0.6.
     async fn subscribe_by_name(&self, _: Request<v1::SubscribeRequest>) -> Answer<Self::SubscribeStream> {
         Err(Status::unimplemented(""))
     }

@@ -10,7 +10,7 @@ fn choose(strategy: Strategy, candidates: &[Candidate]) -> Option<usize> {
     strategy.choose(candidates.iter().copied().enumerate(), 0)
 }
 
-/// Where tasks of one CPU go, on agents of four CPUs of which so many are free.
+/// Places tasks of one CPU on agents of four CPUs, and returns the chosen agents. `free` has each agent's free CPUs.
 fn place(strategy: Strategy, mut free: Vec<usize>, tasks: usize) -> Vec<usize> {
     let mut ranking = Ranking::new(strategy, 0);
     let with_free_cpus = |free: usize| candidate("cpus:4", &format!("cpus:{free}"));

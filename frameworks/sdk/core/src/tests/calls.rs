@@ -1,4 +1,4 @@
-//! Launches, kills and other calls, and what comes of them.
+//! Tests launches, kills and other calls.
 
 use super::*;
 use crate::{Question, Ticket};
@@ -165,7 +165,7 @@ fn a_task_id_is_used_once() {
     assert_eq!(accept.acceptances[0].launches[0].tasks.len(), 1, "the first b");
 }
 
-/// Says that tasks are wrong whose ids begin with `bad`.
+/// Rejects the tasks whose ids begin with `bad`.
 fn finds_bad_tasks(launch: &Launch) -> Vec<(usize, Rejection)> {
     let rejection =
         || Rejection { kind: RejectionKind::Invalid, field: String::new(), message: String::new(), free: None };
@@ -304,7 +304,7 @@ fn a_kill_waits_for_the_launch() {
     assert_eq!(kill, Call::Kill { tasks: vec![id("t")], policy: KillPolicy::default() });
 }
 
-/// One handler preempts these tasks.
+/// Preempts these tasks from a single handler.
 fn preempt(world: &mut World, tasks: &[&str]) {
     for task in tasks {
         let control = TaskControl {

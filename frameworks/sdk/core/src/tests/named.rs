@@ -1,4 +1,4 @@
-//! Standbys, stored state, the end of a reconciliation, and the order of calls.
+//! Tests standbys, stored state and the end of a reconciliation.
 
 use super::*;
 use crate::{Question, Ticket};
@@ -16,7 +16,7 @@ fn named() -> World {
     })
 }
 
-/// The scheduler has version 4, and the question about all tasks has no answer yet.
+/// The scheduler has version 4 of the state, and its query for all tasks has no answer yet.
 fn reconciling() -> (World, CallId) {
     let mut world = named();
     world.raw_event(0, Event::StoredState { version: 4, entries: changes(&["a"]) });

@@ -1,4 +1,4 @@
-//! Streams that break, masters that change, and ends.
+//! Tests broken streams, changes of the leader, and the ways in which a session ends.
 
 use super::*;
 
@@ -277,7 +277,7 @@ fn a_stop_ends_the_wait_for_a_teardown() {
     assert_eq!(world.end, Some(Outcome::Asked));
 }
 
-/// The reasons that the scheduler was given for having no subscription.
+/// Takes the messages of the delivered `Disconnected` events.
 fn disconnection_reasons(world: &mut World) -> Vec<String> {
     let delivered = world.delivered.drain(..);
     delivered
@@ -325,7 +325,7 @@ fn a_redirect_to_the_leader_is_not_reported() {
     assert_eq!(disconnection_reasons(&mut world), ["the master does not lead and knows of no leader"]);
 }
 
-/// Masters of earlier versions take two schedulers of one incarnation for one that comes back again and again.
+/// Older masters mistake two schedulers of the same incarnation for one scheduler that keeps reconnecting.
 #[test]
 fn a_scheduler_stops_if_its_stream_is_replaced_repeatedly() {
     let mut world = World::subscribed();

@@ -1,4 +1,4 @@
-//! Updates: each once, in order, acknowledged after it was handled.
+//! Tests that each update is delivered once and in order, and is acknowledged after it was handled.
 
 use super::*;
 use proto_types::status::MASTER_SEQUENCES;

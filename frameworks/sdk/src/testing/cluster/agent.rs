@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 pub(super) struct Agent {
     core: agent_core::Agent,
     config: Config,
-    /// None until a master has admitted it.
+    /// The agent's id, once a master has admitted it.
     pub(super) id: Option<AgentId>,
     pub(super) link: Option<LinkId>,
     pub(super) executors: BTreeMap<ConnectionId, Executor>,

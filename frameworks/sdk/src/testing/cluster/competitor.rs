@@ -125,7 +125,7 @@ impl Competitor {
         task.name = format!("{NAME}-{}", self.launched);
         task.id = TaskId::new(task.name.as_str()).expect("the id is valid");
         task.resources = resources;
-        // The durations vary, because tasks that end together would free large pieces without any demand.
+        // The durations vary. Tasks that end together would free enough for a large task even if it had no demand.
         let permille = self.launched.wrapping_mul(309) % 500;
         let duration = self.duration - self.duration / 1000 * permille;
         task.labels.insert(DURATION_LABEL.to_owned(), duration.as_millis().to_string());

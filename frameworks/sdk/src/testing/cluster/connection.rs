@@ -14,7 +14,7 @@ use tonic::Status;
 /// The largest request that a master takes.
 const REQUEST_BYTES_MAX: usize = 4 << 20;
 
-/// A message for the scheduler. Streams and calls have the scheduler's numbers.
+/// A message for the scheduler. The numbers are those that the scheduler gave to its streams and calls.
 #[derive(Debug)]
 pub enum ToScheduler {
     /// An event of a stream.
@@ -30,7 +30,7 @@ pub(super) struct Connection {
     /// The scheduler's number of each open stream.
     streams: BTreeMap<ConnectionId, u64>,
     messages: Vec<ToScheduler>,
-    /// The calls that are on their way. None: calls arrive at once.
+    /// The calls that a test has delayed. If this is `None`, calls arrive at once.
     delayed: Option<Vec<DelayedCall>>,
     is_down: bool,
 }
@@ -94,7 +94,7 @@ impl Cluster {
         self.standby = Some(Connection::default());
     }
 
-    /// Lets `work` talk for the second scheduler. Without one, it does nothing and returns none.
+    /// Runs `work` on the second scheduler's connection. Returns `None` if there is no second scheduler.
     pub fn as_standby<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> Option<T> {
         std::mem::swap(&mut self.connection, self.standby.as_mut()?);
         let result = work(self);
@@ -102,7 +102,7 @@ impl Cluster {
         Some(result)
     }
 
-    /// The second scheduler becomes the first, after that has ended.
+    /// Makes the second scheduler the first one. Call this after the first one has ended.
     pub fn replace_by_standby(&mut self) {
         if let Some(standby) = self.standby.take() {
             self.connection = standby;

@@ -23,9 +23,9 @@ pub(super) struct Executor {
     pub(super) identity: Identity,
     hostname: String,
     pub(super) processes: BTreeMap<TaskId, Process>,
-    /// The ends that the core has not reported yet.
+    /// The ends of processes that the executor's core has not reported yet.
     ends: BTreeMap<TaskId, TaskEnd>,
-    /// The tasks of a custom executor as they were sent, until they start.
+    /// The original descriptions of a custom executor's tasks that have not started yet.
     received: BTreeMap<TaskId, Arc<TaskInfo>>,
     inputs: VecDeque<Input>,
     pub(super) has_exited: bool,
@@ -34,7 +34,7 @@ pub(super) struct Executor {
 /// A task's process. It runs until a test or a signal ends it.
 #[derive(Debug)]
 pub(super) struct Process {
-    /// Its position among all started tasks. None for a competitor's task.
+    /// The task's position among all started tasks. A competitor's task has none.
     pub(super) number: Option<usize>,
     pub(super) is_healthy: bool,
     pub(super) ignores_sigterm: bool,
@@ -62,7 +62,8 @@ impl Executor {
         self.inputs.push_back(input);
     }
 
-    /// A custom executor would have to enforce health checks and time limits itself, so the core does not get them.
+    /// Queues a message from the agent. The tasks of a custom executor lose their health checks and time limits,
+    /// because such an executor would have to enforce them itself.
     pub(super) fn receive(&mut self, mut message: ToExecutor) {
         if let ToExecutor::Launch { tasks, .. } = &mut message
             && !self.identity.executor.is_built_in()

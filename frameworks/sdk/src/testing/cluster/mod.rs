@@ -39,7 +39,7 @@ const IDLE_ROUNDS_PER_AGENT: usize = 8;
 pub struct Cluster {
     master: Master,
     registry: Vec<RegistryChange>,
-    /// By hostname.
+    /// The agents, by hostname.
     agents: BTreeMap<String, Agent>,
     environment: Environment,
     connection: Connection,
@@ -47,7 +47,7 @@ pub struct Cluster {
     standby: Option<Connection>,
     /// The hostname of each link's agent.
     links: BTreeMap<LinkId, String>,
-    /// The last number of a link or stream.
+    /// The last number that was given to a link or a stream.
     last_number: u64,
     offers: BTreeSet<OfferId>,
     unreachable: BTreeSet<AgentId>,
@@ -55,13 +55,13 @@ pub struct Cluster {
     wait: Option<Wait>,
 }
 
-/// What all agents share.
+/// The state that all agents share.
 #[derive(Debug)]
 struct Environment {
     now: Now,
     to_master: VecDeque<Input>,
     started: Vec<StartedTask>,
-    /// What the scheduler has sent to executors.
+    /// The messages that the scheduler has sent to executors.
     messages: Vec<(ExecutorId, Vec<u8>)>,
     competitors: Vec<Competitor>,
 }
@@ -134,7 +134,7 @@ impl Cluster {
         &self.environment.messages
     }
 
-    /// Lets the master, the agents and the competitors talk until they are done.
+    /// Exchanges messages among the master, the agents and the competitors until none are left.
     fn settle(&mut self) {
         loop {
             self.deliver_to_master();
@@ -163,7 +163,7 @@ impl Cluster {
         }
     }
 
-    /// Writes to the registry take no time, so all effects leave at once.
+    /// Passes an input to the master. Writes to the registry take no time here, so all effects are carried out at once.
     fn send_to_master(&mut self, input: Input) -> Option<Answer> {
         let mut effects = Vec::new();
         let mut answer = None;
@@ -181,7 +181,7 @@ impl Cluster {
                 Body::Reply(_, reply) => answer = Some(Answer::Scheduler(reply)),
                 Body::OperatorReply(_, reply) => answer = Some(Answer::Operator(reply)),
                 Body::Changed(change) => self.record_change(change),
-                // No epoch is ever higher than the leader's.
+                // The term never ends this way, because the world has only one master at a time.
                 Body::EndTerm(_) => {}
             }
         }

@@ -13,7 +13,7 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// The most names in an error message.
+/// The maximum number of names in an error message.
 const NAMES_MAX: usize = 10;
 
 /// Why a step is impossible. Nothing has changed.
