@@ -421,7 +421,10 @@ impl TaskQueue {
 
     /// Ends a launch. Returns whether its task waits again.
     fn end(&mut self, context: &Context<'_>, id: &TaskId, is_unstarted: bool) -> bool {
-        let Some(entry) = self.launched.remove(id) else { return false };
+        let Some(entry) = self.launched.remove(id) else {
+            debug_assert!(false, "every caller has just found this launch");
+            return false;
+        };
         self.chains.remove(entry.follows.as_ref().unwrap_or(id), !is_unstarted, context.now());
         if entry.is_restored {
             // The launch's end may arrive twice: as an update, and as the answer to the reconciliation.

@@ -276,7 +276,10 @@ impl Calls {
         self.waiting_demands -= usize::from(matches!(head, Outgoing::SetDemands(_)));
         match self.queue.pop_front()? {
             Queued::Call(call) => Some(call),
-            Queued::Version(_) => None,
+            Queued::Version(_) => {
+                debug_assert!(false, "the first entry was a call a moment ago");
+                None
+            }
         }
     }
 }
@@ -351,7 +354,10 @@ impl Session {
     }
 
     pub(crate) fn send(&mut self, call: Outgoing) {
-        let Some(subscription) = &self.subscription else { return };
+        let Some(subscription) = &self.subscription else {
+            debug_assert!(false, "calls are only sent on an open stream, which has a subscription");
+            return;
+        };
         self.calls.next_call += 1;
         self.calls.sent_at = self.now;
         let id = CallId(self.calls.next_call);

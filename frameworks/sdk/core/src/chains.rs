@@ -53,6 +53,7 @@ impl Chains {
 
     /// Counts the end of a task in the chain that begins with `first`.
     pub fn remove(&mut self, first: &TaskId, has_run: bool, now: Duration) {
+        // A task that an earlier scheduler launched has no chain.
         let Some(chain) = self.active.get_mut(first) else { return };
         chain.unfinished -= 1;
         chain.ran += usize::from(has_run);

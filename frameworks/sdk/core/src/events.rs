@@ -54,7 +54,10 @@ impl Session {
     /// Returns whether the event has the next number, and records that number. A duplicate is ignored. A gap makes the
     /// session reconnect and resume the stream.
     fn is_next(&mut self, number: u64) -> bool {
-        let Some(subscription) = &mut self.subscription else { return false };
+        let Some(subscription) = &mut self.subscription else {
+            debug_assert!(false, "numbered events are only read from an open stream, which has a subscription");
+            return false;
+        };
         if number <= subscription.last {
             return false;
         }

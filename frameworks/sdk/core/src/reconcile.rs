@@ -125,8 +125,14 @@ impl PendingQueries {
         }
         let mut taken = BTreeMap::new();
         while taken.len() < max && self.by_time.first().is_some_and(|(due, _)| *due <= now) {
-            let Some((_, task)) = self.by_time.pop_first() else { break };
-            let Some(PendingQuery { agent, is_requested, .. }) = self.by_task.remove(&task) else { continue };
+            let Some((_, task)) = self.by_time.pop_first() else {
+                debug_assert!(false, "the loop's condition has seen a first query");
+                break;
+            };
+            let Some(PendingQuery { agent, is_requested, .. }) = self.by_task.remove(&task) else {
+                debug_assert!(false, "both indexes have the same queries");
+                continue;
+            };
             let version = tasks.get(&task).map(|task| task.version);
             taken.insert(task, SentQuery { agent, is_requested, version });
         }
