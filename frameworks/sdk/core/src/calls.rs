@@ -2,6 +2,10 @@
 //!
 //! Concurrent calls can overtake each other, so one rule keeps their order: the session sends a call only when all
 //! earlier calls are answered, unless they have the same [`Kind`].
+//!
+//! Three things enter the queue later than the scheduler asked for them. The kill of a task waits for the verdict on
+//! its launch, most changes of the demands wait for further changes, and the valid rest of a refused Accept is sent
+//! again as a new call.
 
 use crate::{
     CallId, Effect, Session, Ticket,

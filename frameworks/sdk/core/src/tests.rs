@@ -17,6 +17,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 mod calls;
 mod demands;
 mod named;
+mod order;
 mod reconnect;
 mod updates;
 

@@ -1,7 +1,6 @@
 //! Tests standbys, stored state and the end of a reconciliation.
 
 use super::*;
-use crate::{Question, Ticket};
 use proto_types::stored_state::{Changes, KEEP_ALIVE_INTERVAL};
 
 fn changes(keys: &[&str]) -> Changes {
@@ -162,31 +161,4 @@ fn reconciliation_ends_when_the_agents_are_back_and_every_question_has_an_answer
     world.reply(stored, answers(&[("stored", TaskState::Gone)]));
     assert!(is_reconciled(&mut world));
     assert!(!is_reconciled(&mut world));
-}
-
-#[test]
-fn any_two_calls_of_different_kinds_keep_their_order() {
-    let ask = |question| UserCall::Ask { ticket: Ticket(0), question };
-    let calls = [
-        UserCall::Decline { offers: vec!["o".parse().unwrap()], filters: Filters::default() },
-        UserCall::Kill { tasks: vec![id("t")], policy: KillPolicy::default() },
-        UserCall::Revive(Vec::new()),
-        ask(Question::Message { agent: agent(), executor: "e".parse().unwrap(), data: Vec::new() }),
-        ask(Question::DestroyVolume { agent: agent(), volume: "v".parse().unwrap() }),
-        ask(Question::Unreserve { agent: agent(), reservation: "r".parse().unwrap() }),
-        ask(Question::Stored),
-    ];
-    for first in &calls {
-        for second in calls.iter().filter(|second| *second != first) {
-            let mut world = World::subscribed();
-            world.offer("o");
-            world.user(first.clone());
-            world.user(second.clone());
-            world.handle(Input::Handled);
-            let (call, _) = world.call();
-            assert!(world.calls.is_empty(), "{second:?} overtakes {first:?}");
-            world.reply(call, Reply::Done);
-            assert_eq!(world.calls.len(), 1, "{second:?} after {first:?}");
-        }
-    }
 }
