@@ -3,35 +3,24 @@
 //! A client asks the frameworks one after the other, and tells each what the earlier ones have taken. The framework asks
 //! the master what is free, and its core decides.
 
+pub use durable_api::dry_run::{Decision, DryRunRequest, DryRunResponse, OLD_PATH, PATH};
+
 use durable_core::dry_run::{DemandProgress, FreeResources, Scenario, TaskOutcome, TaskOutcomes};
 use http::StatusCode;
+use proffer_client::dry_run::{client, explain_old_master};
 use proffer_framework::operator::{Operator, OperatorError};
 use proffer_proto::{
-    convert::{Invalid, limits_from_wire, resources_from_wire, status::is_unknown_call},
-    v1::{self, rehearsal_service_client::RehearsalServiceClient},
+    convert::{Invalid, limits_from_wire, resources_from_wire},
+    v1,
 };
 use proto_types::{AgentId, Resource, Resources, Role, scheduling::Refusal, wording::span};
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt::Display,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, fmt::Display, sync::Arc, time::Duration};
 use tokio::{
     sync::{Semaphore, SemaphorePermit},
     time::timeout,
 };
-use tonic::{Status, transport::Channel};
-use utoipa::ToSchema;
 
-pub const PATH: &str = "/v2/dry-run";
-/// The path in 0.2. The commands ask it, because frameworks that were written for 0.2 know no other.
-pub const OLD_PATH: &str = "/v2/rehearsal";
-
-/// The largest answer of the master: moves of about 200,000 tasks.
-const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// How long a framework waits for the master.
 const MASTER_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -53,42 +42,6 @@ impl Permit {
     pub fn run<T>(self, compute: impl FnOnce() -> T) -> T {
         compute()
     }
-}
-
-/// The question of a dry run.
-#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
-pub struct DryRunRequest {
-    /// The ids of the agents that are taken away.
-    pub without: Vec<String>,
-    /// What other frameworks take, as text, by the agent's id.
-    #[serde(default)]
-    pub taken: BTreeMap<String, String>,
-    /// Whether running jobs may finish.
-    #[serde(default)]
-    pub let_jobs_finish: bool,
-}
-
-/// The answer of a dry run.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct DryRunResponse {
-    /// The affected tasks.
-    pub tasks: Vec<Decision>,
-}
-
-/// What a framework would do with a task. Without an agent and a reason, the task needs no replacement.
-#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
-#[serde(default)]
-pub struct Decision {
-    /// The task's id.
-    pub task: String,
-    /// The id of the replacement's agent. Empty if there is no replacement.
-    pub agent: String,
-    /// What the replacement takes there, as text.
-    pub resources: String,
-    /// Why the task has no place to go. Empty if it has one.
-    pub reason: String,
-    /// Whether the task stops before its replacement starts, although the framework moves tasks itself.
-    pub stops_first: bool,
 }
 
 /// Why a framework cannot do a dry run.
@@ -186,21 +139,6 @@ pub fn answer(outcomes: &TaskOutcomes) -> Value {
         decision
     };
     serde_json::json!(DryRunResponse { tasks: outcomes.iter().map(decision).collect() })
-}
-
-/// A client of the master's dry runs. It uses the service's old name, which masters of 0.2 know too.
-#[must_use]
-pub fn client(channel: Channel) -> RehearsalServiceClient<Channel> {
-    RehearsalServiceClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX)
-}
-
-/// Says so if a call failed because the master is of an earlier release.
-#[must_use]
-pub fn explain_old_master(status: Status) -> Status {
-    match is_unknown_call(&status) {
-        true => Status::failed_precondition("the master is too old for dry runs; upgrade the master"),
-        false => status,
-    }
 }
 
 fn free_resources(wire: v1::Vacancy) -> Result<FreeResources, Invalid> {

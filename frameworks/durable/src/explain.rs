@@ -1,7 +1,7 @@
 //! Asks the master on a user's behalf why tasks wait for room, or would wait.
 
-use crate::dry_run::explain_old_master;
 use access::{Identity, Permission};
+use proffer_client::dry_run::explain_old_master;
 use proffer_framework::operator::Operator;
 use proffer_proto::v1::{self, dry_run_service_client::DryRunServiceClient};
 use proto_types::{FrameworkId, demand::Demand};

@@ -13,6 +13,8 @@ pub mod credentials;
 #[cfg(feature = "full")]
 pub mod datetime;
 pub mod discovery;
+#[cfg(feature = "full")]
+pub mod dry_run;
 pub mod exit;
 #[cfg(feature = "full")]
 pub mod framework_api;

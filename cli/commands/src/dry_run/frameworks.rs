@@ -1,7 +1,7 @@
 //! Asks frameworks where they would replace their tasks.
 
 use anyhow::{Context, Result, bail, ensure};
-use framework_durable::dry_run::{Decision, DryRunRequest, DryRunResponse, OLD_PATH};
+use durable_api::dry_run::{Decision, DryRunRequest, DryRunResponse, OLD_PATH};
 use proffer_client::{api_address::ApiAddress, framework_api::Servers};
 use proffer_framework::operator::v1;
 use proffer_proto::convert::resources_to_wire;

@@ -12,7 +12,7 @@ use crate::{
     volume::confirm::docker_volumes_on,
 };
 use anyhow::Result;
-use framework_durable::dry_run::{client, explain_old_master};
+use proffer_client::dry_run::{client, explain_old_master};
 use proffer_framework::{
     Refusal,
     operator::{Operator, OperatorError, v1},

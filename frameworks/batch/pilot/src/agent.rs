@@ -9,7 +9,7 @@ use nix::{
 };
 use proffer_client::datetime;
 use proffer_os::temporary_directory::TemporaryDirectory;
-use proffer_server::shutdown::Requests;
+use proffer_process::shutdown::Requests;
 use std::{path::Path, process::ExitCode, time::Duration};
 use tokio::{process::Command, time::timeout};
 

@@ -22,7 +22,7 @@ use batch_api::{
 use batch_commands::BatchOption;
 use clap::{Args, value_parser};
 use proffer_client::exit::Usage;
-use proffer_server::shutdown::Requests;
+use proffer_process::shutdown::Requests;
 use proto_types::resources::parse_attributes;
 use std::{io::Write, path::PathBuf, process::ExitCode, time::Duration};
 use supervisor::Supervisor;

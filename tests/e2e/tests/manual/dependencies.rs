@@ -27,15 +27,18 @@ enum Layer {
 }
 
 /// A crate belongs to the longest of these directories that contains it.
-const LAYERS: [(&str, Layer); 22] = [
+const LAYERS: [(&str, Layer); 25] = [
     ("proto", Layer::Protocol),
     ("lib", Layer::Library),
     ("frameworks/sdk", Layer::Api),
     ("frameworks/batch/api", Layer::Api),
     ("frameworks/docker/api", Layer::Api),
+    ("frameworks/docker/relay", Layer::Api),
+    ("frameworks/durable/api", Layer::Api),
     ("marathon-lite/api", Layer::Api),
     ("cli/commands", Layer::Client),
     ("frameworks/batch/commands", Layer::Client),
+    ("frameworks/batch/pilot", Layer::Client),
     ("frameworks/batch/steps", Layer::Client),
     ("frameworks/docker/connect", Layer::Client),
     ("frameworks/map", Layer::Client),
