@@ -17,11 +17,10 @@ mod options;
 mod owners;
 mod policies;
 mod ports;
-pub mod relay;
 mod term;
 mod tunnel;
 
-pub use api::{cluster, read_path_state, routes};
+pub use api::routes;
 pub use framework_durable::Error;
 pub use options::Options;
 

@@ -54,7 +54,7 @@ pub(crate) async fn ask(
 /// get it.
 pub(crate) async fn warn_of_own_image(operator: &Operator, image: &str) {
     let is_own = async {
-        let path = docker_front::cluster::OWN_IMAGE_PATH;
+        let path = docker_front_api::cluster::OWN_IMAGE_PATH;
         let query = [("name", image)];
         for front in fronts(operator).await {
             if ask(operator, &front, Method::GET, path, &query).await.is_ok_and(|is_own| is_own == true) {

@@ -3,7 +3,7 @@
 use super::list::Volume;
 use crate::docker::api::{TIMEOUT, ask, fronts};
 use anyhow::{Context, Result, bail};
-use docker_front::cluster::{ListedVolume, VOLUMES_PATH, Volumes};
+use docker_front_api::cluster::{ListedVolume, VOLUMES_PATH, Volumes};
 use futures::future::join_all;
 use proffer_client::printable;
 use proffer_framework::operator::{Operator, v1};

@@ -9,7 +9,7 @@ use crate::{
 };
 use anyhow::Result;
 use clap::Args;
-use docker_front::cluster::ListedVolume;
+use docker_front_api::cluster::ListedVolume;
 use marathon_lite_api::volumes::AppVolume;
 use proffer_framework::operator::v1;
 use serde_json::{Value, json};

@@ -7,7 +7,7 @@ use bollard::{
     models::{ContainerCreateBody, HostConfig},
     query_parameters::{LogsOptions, RemoveContainerOptions},
 };
-use docker_front_core::labels::AGENT;
+use docker_front_api::labels::AGENT;
 use futures::{TryStreamExt, future::try_join_all};
 use std::collections::BTreeSet;
 

@@ -3,7 +3,7 @@
 use agent_executor::docker::{Engine, Settings};
 use anyhow::Result;
 use bollard::query_parameters::{ListContainersOptions, ListNetworksOptions, ListVolumesOptions, RemoveVolumeOptions};
-use docker_front_core::labels::POOL;
+use docker_front_api::labels::POOL;
 use std::{
     collections::HashMap,
     path::{Path, PathBuf},

@@ -8,7 +8,7 @@ use axum::{
     http::{Request, Response, StatusCode},
     response::IntoResponse,
 };
-use docker_front::relay::error_output;
+use docker_relay::error_output;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use tokio::sync::Mutex;

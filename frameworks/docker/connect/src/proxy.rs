@@ -13,7 +13,7 @@ use axum::{
     http::{Method, Request, Response, StatusCode},
     response::IntoResponse,
 };
-use docker_front::relay::{Expected, relay};
+use docker_relay::{Expected, relay};
 use hyper::{
     body::{Bytes, Frame, Incoming, SizeHint},
     server::conn::http1,

@@ -25,7 +25,8 @@ pub struct Config {
     /// The id of the node executor. It must change whenever `executor_command` does.
     pub executor_id: ExecutorId,
     pub executor_command: Command,
-    /// Gives the cluster's id. It is asked once, at the pool's first subscription, for the label [`crate::labels::POOL`].
+    /// Returns the cluster's id, for the label [`docker_front_api::labels::POOL`]. The pool calls it once, at its first
+    /// subscription.
     pub cluster: Arc<dyn Fn() -> String + Send + Sync>,
     /// Secret random text, new for each term. Ids, names and the pool's secret are derived from it.
     pub seed: String,

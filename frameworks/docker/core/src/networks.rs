@@ -1,6 +1,7 @@
 //! The records of networks and volumes. They exist only here until a container uses them.
 
-use crate::{Key, Network, Pool, Refusal, Volume, labels, names, store::Object};
+use crate::{Key, Network, Pool, Refusal, Volume, names, store::Object};
+use docker_front_api::labels;
 use proto_types::AgentId;
 use serde_json::Value;
 use std::{collections::BTreeSet, sync::Arc};

@@ -51,7 +51,7 @@ pub struct ReportedContainer {
     pub name: String,
     pub image: String,
     pub state: ContainerState,
-    /// It must contain [`crate::labels::KEY`] and [`crate::labels::RECORD`].
+    /// It must contain [`docker_front_api::labels::KEY`] and [`docker_front_api::labels::RECORD`].
     pub labels: Labels,
     /// Whether it was stopped against its owner's will. Its machine stores that, so that a restore cannot lose it. None:
     /// the node executor is older than 0.6.

@@ -4,6 +4,7 @@ use crate::{
     Amounts,
     store::{optional_text, text},
 };
+use docker_front_api::{copies, labels};
 use proto_types::{AgentId, Labels, TaskId};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -159,13 +160,13 @@ pub struct Volume {
 
 impl Volume {
     pub(crate) fn is_read_only_copy(&self) -> bool {
-        self.body["Labels"][crate::labels::COPY_READ_ONLY].is_string()
+        self.body["Labels"][labels::COPY_READ_ONLY].is_string()
     }
 
     /// Whether it stands for a bind mount that containers may have written to. An engine never prunes those.
     #[must_use]
     pub fn is_writable_copy(&self) -> bool {
-        crate::copies::kind_of(&self.name).is_some() && !self.is_read_only_copy()
+        copies::kind_of(&self.name).is_some() && !self.is_read_only_copy()
     }
 }
 

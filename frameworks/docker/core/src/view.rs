@@ -115,7 +115,7 @@ impl View {
         expected.filter_map(|node| node.trouble())
     }
 
-    /// The value of the label [`crate::labels::POOL`]. It is empty until the first subscription.
+    /// The value of the label [`docker_front_api::labels::POOL`]. It is empty until the first subscription.
     #[must_use]
     pub fn pool(&self) -> &str {
         &self.pool

@@ -9,16 +9,15 @@ use axum::{
     http::{Extensions, StatusCode},
     routing::{delete, get, post},
 };
-use docker_front_core::{Volume, labels};
+use docker_front_api::{
+    cluster::{ListedVolume, OWN_IMAGE_PATH, VOLUME_PATH, VOLUMES_PATH, Volumes},
+    labels,
+};
+use docker_front_core::Volume;
 use framework_durable::dry_run::{self, Decision, DryRunRequest, DryRunResponse};
 use proffer_server::gate::{Caller, Need, Route};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use std::sync::Arc;
-
-pub const VOLUMES_PATH: &str = "/proffer/volumes";
-const VOLUME_PATH: &str = "/proffer/volumes/{name}";
-/// Answers `true` if the caller has a private tag with the parameter `name`, and otherwise `false`.
-pub const OWN_IMAGE_PATH: &str = "/proffer/own-image";
 
 /// The handlers for volumes check the permission: owners reach their own, and operators all.
 pub(super) const ROUTES: [Route; 5] = [
@@ -28,35 +27,6 @@ pub(super) const ROUTES: [Route; 5] = [
     Route::new("POST", dry_run::OLD_PATH, Need::View),
     Route::new("POST", standby::PATH, Need::Machine),
 ];
-
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Volumes {
-    /// The caller's principal.
-    pub caller: String,
-    /// Tells this cluster's front from those of other clusters. It is empty for a front that is older than 0.6.
-    #[serde(default)]
-    pub pool: String,
-    pub volumes: Vec<ListedVolume>,
-}
-
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct ListedVolume {
-    pub name: String,
-    pub owner: String,
-    /// Empty: it has had no container, or is on shared storage.
-    pub agent_id: String,
-    pub hostname: String,
-    pub is_used: bool,
-    pub is_reachable: bool,
-    pub is_lost: bool,
-    /// Of a copy: its path on the machine that made it.
-    pub copy_of: String,
-    /// Its Compose project, if it has one.
-    pub project: String,
-    /// 0: the front is older than 0.6.
-    #[serde(default)]
-    pub created_ms: u64,
-}
 
 pub(super) fn router() -> Router<Api> {
     Router::new()

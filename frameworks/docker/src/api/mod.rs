@@ -1,7 +1,7 @@
 //! Docker's Engine API, the route for node executors, and the web page. A standby passes requests on to the leader.
 
 mod call;
-pub mod cluster;
+mod cluster;
 mod console;
 mod containers;
 mod dispatch;
@@ -17,7 +17,6 @@ mod volumes;
 pub(crate) use call::{Call, body};
 pub(crate) use console::Console;
 pub(crate) use containers::Execs;
-pub use containers::read_path_state;
 pub(crate) use failure::Failure;
 pub(crate) use images::{BuildKitClaims, Copies};
 pub(crate) use in_flight::InFlight;

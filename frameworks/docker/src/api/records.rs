@@ -4,7 +4,7 @@
 use super::{Call, Failure};
 use crate::engines::Reply;
 use axum::http::StatusCode;
-use docker_front_core::labels;
+use docker_front_api::labels;
 use jiff::{SignedDuration, Timestamp};
 use proto_types::AgentId;
 use regex::{Regex, RegexBuilder};

@@ -2,7 +2,8 @@
 
 use super::{Engines, MERGE_TIMEOUT};
 use crate::api::{is_id, is_shared_volume};
-use docker_front_core::{FoundVolume, Inventory, labels};
+use docker_front_api::labels;
+use docker_front_core::{FoundVolume, Inventory};
 use proto_types::AgentId;
 use serde_json::{Value, json};
 use tokio::time::timeout;

@@ -12,14 +12,14 @@ pub(crate) use links::Setup;
 
 use crate::{
     api::Failure,
-    relay::{Expected, relay},
     tunnel::{CopyRequest, Stream, Target},
 };
 use axum::{
     body::Body,
     http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header},
 };
-use docker_front_core::copies::FileState;
+use docker_front_api::copies::FileState;
+use docker_relay::{Expected, relay};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use links::Links;

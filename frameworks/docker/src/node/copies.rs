@@ -2,7 +2,7 @@
 
 use super::Node;
 use crate::tunnel::Stream;
-use docker_front_core::copies::FileState;
+use docker_front_api::copies::FileState;
 use nix::{
     errno::Errno,
     fcntl::{AtFlags, OFlag, open, openat},

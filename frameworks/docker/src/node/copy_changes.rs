@@ -2,7 +2,7 @@
 
 use super::Node;
 use crate::tunnel::{CopyRequest, Stream};
-use docker_front_core::copies::{self, FILE, FileState, PYTHON_CACHE};
+use docker_front_api::copies::{self, FILE, FileState, PYTHON_CACHE};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use std::{

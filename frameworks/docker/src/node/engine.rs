@@ -5,7 +5,8 @@ use axum::{
     body::Body,
     http::{Method, Response, StatusCode},
 };
-use docker_front_core::{ContainerState, Image, ReportedContainer, labels, node_executor::Observed};
+use docker_front_api::labels;
+use docker_front_core::{ContainerState, Image, ReportedContainer, node_executor::Observed};
 use proto_types::Labels;
 use serde_json::{Value, json};
 use std::{

@@ -33,7 +33,7 @@ fn may_be_database(path: &Path) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use docker_front_core::copies::{FileState, sent_nanoseconds};
+    use docker_front_api::copies::{FileState, sent_nanoseconds};
 
     #[test]
     fn a_database_counts_as_changed_while_its_log_has_a_containers_data() {

@@ -1,7 +1,7 @@
 //! Lists and packs the files of a copy. A link is sent as a link, and is never followed.
 
 use anyhow::{Context, Result, bail, ensure};
-use docker_front_core::copies::{self, FileState, ROOT};
+use docker_front_api::copies::{self, FileState, ROOT};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,

@@ -24,8 +24,10 @@ use axum::{
     http::{Method, Request, Response, StatusCode, header},
     response::IntoResponse,
 };
-use docker_front::cluster::{ListedVolume, VOLUMES_PATH, Volumes};
-use docker_front_core::{copies, labels};
+use docker_front_api::{
+    cluster::{ListedVolume, VOLUMES_PATH, Volumes},
+    copies, labels,
+};
 use mounts::CopiedPath;
 use names::CopyFinder;
 use origin::{Origin, Origins};

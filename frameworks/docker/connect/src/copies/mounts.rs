@@ -2,9 +2,9 @@
 
 use super::{files, names::CopyFinder};
 use anyhow::{Result, bail};
-use docker_front_core::{
-    access::is_engine_socket,
+use docker_front_api::{
     copies::{DIRECTORY, FILE},
+    mounts::is_engine_socket,
 };
 use serde_json::{Value, json};
 use std::{
@@ -134,7 +134,7 @@ mod tests {
         assert_eq!([&file["Type"], &file["ReadOnly"], &new["Type"]], [&json!(FILE), &json!(true), &json!(DIRECTORY)]);
 
         let (key, path) = new["Source"].as_str().unwrap().split_once(':').unwrap();
-        assert_eq!(paths[&docker_front_core::copies::volume_name(DIRECTORY, key)].path, Path::new(path));
+        assert_eq!(paths[&docker_front_api::copies::volume_name(DIRECTORY, key)].path, Path::new(path));
 
         let mut body =
             json!({"HostConfig": {"Mounts": [{"Type": "bind", "Source": format!("{own}/no"), "Target": "/t"}]}});

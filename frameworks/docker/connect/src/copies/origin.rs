@@ -1,7 +1,7 @@
 //! Records on this machine which folder each copy belongs to.
 
 use anyhow::Result;
-use docker_front_core::copies::FILE;
+use docker_front_api::copies::FILE;
 use proffer_client::secrets;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -98,7 +98,7 @@ impl Origins<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use docker_front_core::copies::DIRECTORY;
+    use docker_front_api::copies::DIRECTORY;
 
     #[test]
     fn each_cluster_has_its_own_record_of_a_volume() {

@@ -4,7 +4,7 @@ use super::{
     files::{Listing, LocalState, Versions},
     subfolders::FolderIds,
 };
-use docker_front_core::copies::FileState;
+use docker_front_api::copies::FileState;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -171,7 +171,7 @@ impl Plan {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use docker_front_core::copies::sent_nanoseconds;
+    use docker_front_api::copies::sent_nanoseconds;
 
     const DIRECTORY: LocalState = LocalState { size: 0, modified_ns: 0, mode: 0o40755 };
     const COPIED_DIRECTORY: FileState = FileState { is_directory: true, size: 4096, seconds: 9, nanoseconds: 5 };

@@ -4,7 +4,7 @@ use super::{
     files::{Listing, path_of},
     origin::{FolderId, Origin},
 };
-use docker_front_core::copies::DIRECTORY;
+use docker_front_api::copies::DIRECTORY;
 use std::{collections::BTreeMap, path::Path};
 
 /// The ids of the folders of a listing, by name. The mounted folder itself has the empty name.

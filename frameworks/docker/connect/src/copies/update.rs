@@ -15,7 +15,10 @@ use axum::{
     body::Body,
     http::{Method, StatusCode},
 };
-use docker_front_core::copies::{self, FileState};
+use docker_front_api::{
+    copies::{self, FileState},
+    path_stat::read_path_state,
+};
 use proffer_client::secrets;
 use std::{
     collections::BTreeSet,
@@ -256,7 +259,7 @@ impl Update {
                 Err(error) if matches!(error.downcast_ref(), Some(Refusal(StatusCode::NOT_FOUND, _))) => continue,
                 answer => answer?,
             };
-            let state = docker_front::read_path_state(answer.headers());
+            let state = read_path_state(answer.headers());
             states.insert(name.clone(), state.with_context(|| format!("the engine does not describe {path}"))?);
         }
         Ok(states)

@@ -13,7 +13,7 @@ use axum::{
     http::{Method, Request, Response, StatusCode, header},
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use docker_front_core::image_name::Name;
+use docker_front_api::image_name::Name;
 use futures::{StreamExt, TryStreamExt};
 use image::Image;
 use registry::Registry;

@@ -2,7 +2,7 @@
 
 use super::image::Blob;
 use anyhow::{Context, Result, bail};
-use docker_front_core::image_name::Name;
+use docker_front_api::image_name::Name;
 use external_tls::{Settings, Trust};
 use ipnet::IpNet;
 use proffer_client::credentials::is_loopback;

@@ -4,6 +4,7 @@ use super::{
     check::{Fields, Rule, is_allowed_option},
     networks::ENDPOINT,
 };
+use docker_front_api::{copies, mounts::is_engine_socket};
 use serde_json::Value;
 
 /// The engine also reads the fields of `HostConfig` at this level. They are not listed, so they need `privileged`.
@@ -89,14 +90,6 @@ pub(super) const EXEC: Fields = &[
     ("Container ContainerId Id", Rule::Removed),
 ];
 
-/// Whether a bind mount asks for the engine. The front must replace its source with a socket that leads to the pool.
-///
-/// The target counts too, because Testcontainers mounts the socket of the client's `DOCKER_HOST` there.
-#[must_use]
-pub fn is_engine_socket(source: &str, target: &str) -> bool {
-    ["/var/run/docker.sock", "/run/docker.sock"].iter().any(|path| [source, target].contains(path))
-}
-
 fn is_of_container(mode: &Value) -> bool {
     mode.as_str().is_some_and(|mode| mode.starts_with("container:"))
 }
@@ -112,7 +105,7 @@ fn is_allowed_bind(bind: &Value) -> bool {
 fn is_allowed_mount(mount: &Value) -> bool {
     let text = |field: &str| mount[field].as_str().unwrap_or_default();
     match text("Type") {
-        "volume" | "tmpfs" | crate::copies::DIRECTORY | crate::copies::FILE => true,
+        "volume" | "tmpfs" | copies::DIRECTORY | copies::FILE => true,
         "bind" => is_engine_socket(text("Source"), text("Target")),
         _ => false,
     }

@@ -3,7 +3,7 @@
 //! The rules for new containers do not fit here, because the engine fills in its own defaults, such as its log driver.
 
 use super::check::is_unset;
-use crate::{copies, labels};
+use docker_front_api::{copies, labels};
 use serde_json::Value;
 
 /// Fields of `HostConfig` that no engine sets by itself.

@@ -13,7 +13,6 @@ mod tests;
 
 pub use build::build;
 pub use check::RESERVED_LABELS;
-pub use containers::is_engine_socket;
 pub use existing::existing_needs_privileged;
 
 use ::access::{Forbidden, Identity, Kind, Permission};

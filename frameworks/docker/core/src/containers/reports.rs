@@ -1,9 +1,8 @@
 //! Follows what engines report about containers, and rebuilds missing records from their labels.
 
 use super::{APPEAR_WITHIN, Progress, SETTLE};
-use crate::{
-    Action, Amounts, Container, ContainerState, Key, Network, Pool, Port, ReportedContainer, labels, store::Object,
-};
+use crate::{Action, Amounts, Container, ContainerState, Key, Network, Pool, Port, ReportedContainer, store::Object};
+use docker_front_api::labels;
 use proto_types::{AgentId, Labels};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};

@@ -1,6 +1,7 @@
 //! The state of a node executor: the containers of one agent, and the tasks that claim resources for them. Both follow the engine.
 
-use crate::{ContainerState, Engine, Image, NodeReport, ReportedContainer, labels};
+use crate::{ContainerState, Engine, Image, NodeReport, ReportedContainer};
+use docker_front_api::labels;
 use proto_types::{
     KillPolicy, TaskId, TaskState, TaskStatus,
     status::{ContainerStatus, Source},

@@ -2,6 +2,7 @@
 
 use super::projects::PROJECT_LABEL;
 use crate::{Container, Network, Placement, Pool, Refusal, names::BUILT_IN_NETWORKS};
+use docker_front_api::copies;
 use proto_types::AgentId;
 use std::sync::Arc;
 
@@ -75,7 +76,7 @@ impl Pool {
                 let here = self.view.hostname(agent);
                 let remedy = what.strip_prefix("container ").filter(|_| other.starts_with("container "));
                 let remedy = remedy.map(|name| format!("; create {name} with -e constraint:node=={there}"));
-                let is_copy = |pinned: &str| pinned.strip_prefix("volume ").and_then(crate::copies::kind_of).is_some();
+                let is_copy = |pinned: &str| pinned.strip_prefix("volume ").and_then(copies::kind_of).is_some();
                 let of_copy = "; the copy of a mounted folder stays on its agent, so mount another folder";
                 let remedy = remedy.or_else(|| (is_copy(other) || is_copy(&what)).then(|| of_copy.to_owned()));
                 let remedy = remedy.unwrap_or_default();

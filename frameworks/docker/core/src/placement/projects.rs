@@ -2,6 +2,7 @@
 //! earlier ones, so they all follow the first.
 
 use crate::{Placement, Pool};
+use docker_front_api::labels;
 use proto_types::AgentId;
 use serde_json::Value;
 
@@ -13,7 +14,7 @@ impl Pool {
         let project = placement.labels.get(PROJECT_LABEL)?;
         let owner = placement.owner.as_str();
         let is_of_project = |body: &Value| body["Labels"][PROJECT_LABEL] == project.as_str();
-        let is_copy_for_project = |body: &Value| body["Labels"][crate::labels::COPY_FOR] == project.as_str();
+        let is_copy_for_project = |body: &Value| body["Labels"][labels::COPY_FOR] == project.as_str();
         let networks: Vec<_> = self.view.networks_of(owner).filter(|network| is_of_project(&network.body)).collect();
         if networks.iter().any(|network| network.is_overlay) {
             return None;

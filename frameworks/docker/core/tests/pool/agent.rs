@@ -1,6 +1,7 @@
 //! An agent with its engine and its node executor.
 
-use docker_front_core::{ContainerState, Engine, NodeReport, Placed, ReportedContainer, labels};
+use docker_front_api::labels;
+use docker_front_core::{ContainerState, Engine, NodeReport, Placed, ReportedContainer};
 use proto_types::{
     AgentId, AgentInfo, GpuDevice, Resources, TaskId, TaskInfo, TaskState, TaskStatus, resources::parse_attributes,
     status::Source, time::Wall,

@@ -4,7 +4,8 @@ use crate::{
     placement::{create_network, volume},
     world::{World, container, refusal},
 };
-use docker_front_core::{Command, Placement, labels};
+use docker_front_api::labels;
+use docker_front_core::{Command, Placement};
 
 #[test]
 fn references_find_only_what_the_caller_owns() {

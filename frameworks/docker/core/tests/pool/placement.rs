@@ -129,7 +129,7 @@ fn affinities_see_the_containers_of_their_owner_and_images() {
 fn a_read_only_copy_follows_its_containers() {
     let mut world = World::new();
     let name = "proffer-file-1".to_owned();
-    let body = json!({"Labels": {docker_front_core::labels::COPY_READ_ONLY: "true"}});
+    let body = json!({"Labels": {docker_front_api::labels::COPY_READ_ONLY: "true"}});
     world.ask(Command::CreateVolume { owner: "ann".to_owned(), name: name.clone(), is_shared: false, body }).unwrap();
     let reader = |own: &str, mem| {
         let small = container(own, 100);

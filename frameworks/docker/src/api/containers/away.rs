@@ -1,7 +1,8 @@
 //! Lists the containers of an agent that does not answer, from the core's records.
 
 use crate::api::{Call, Failure, records};
-use docker_front_core::{Container, View, labels};
+use docker_front_api::labels;
+use docker_front_core::{Container, View};
 use proto_types::AgentId;
 use serde_json::{Value, json};
 

@@ -6,18 +6,17 @@ use axum::{
     Json,
     body::Body,
     extract::Request,
-    http::{HeaderMap, StatusCode},
+    http::StatusCode,
     response::{IntoResponse, Response},
 };
-use base64::{Engine, engine::general_purpose::STANDARD};
-use docker_front_core::copies::{FILE, FileState, ROOT};
+use docker_front_api::{
+    copies::{FILE, FileState, ROOT},
+    path_stat::read_path_state,
+};
 use proto_types::AgentId;
-use serde_json::Value;
 use url::form_urlencoded;
 
 const PATHS_MAX: usize = 1000;
-/// The bit for a directory in the modes of Docker's API.
-const DIRECTORY_MODE: u64 = 1 << 31;
 
 /// The body lists paths in the copy that the parameter `volume` names. The answer has a [`FileState`] or null for each.
 ///
@@ -60,18 +59,4 @@ async fn ask_engine(call: &Call, agent: &AgentId, container: &str, path: &str) -
     let state = read_path_state(response.headers());
     let unknown = || Failure::unavailable(format!("the engine answers {} for {path:?} in the copy", response.status()));
     state.map(Some).ok_or_else(unknown)
-}
-
-/// What the engine's answer to `HEAD /containers/ID/archive` says about a path.
-#[must_use]
-pub fn read_path_state(headers: &HeaderMap) -> Option<FileState> {
-    let header = headers.get("x-docker-container-path-stat")?;
-    let found: Value = serde_json::from_slice(&STANDARD.decode(header).ok()?).ok()?;
-    let time: jiff::Timestamp = found["mtime"].as_str()?.parse().ok()?;
-    Some(FileState {
-        is_directory: found["mode"].as_u64()? & DIRECTORY_MODE != 0,
-        size: found["size"].as_u64()?,
-        seconds: time.as_second(),
-        nanoseconds: time.subsec_nanosecond().into(),
-    })
 }

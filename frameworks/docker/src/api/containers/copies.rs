@@ -19,11 +19,11 @@ use axum::{
     http::{Method, StatusCode},
     response::{IntoResponse, Response},
 };
-use docker_front_core::{
-    Container,
+use docker_front_api::{
     copies::{self, DIRECTORY, FILE, ROOT},
     labels,
 };
+use docker_front_core::Container;
 use proto_types::AgentId;
 use serde_json::{Value, json};
 use std::{

@@ -11,7 +11,8 @@ use axum::{
     http::{Method, StatusCode},
     response::{IntoResponse, Response},
 };
-use docker_front_core::{Amounts, Answer, Command, Conditions, Placed, Placement, access, gpus, labels};
+use docker_front_api::labels;
+use docker_front_core::{Amounts, Answer, Command, Conditions, Placed, Placement, access, gpus};
 use futures::future::try_join_all;
 use proto_types::attributes::RESOLVER;
 use serde_json::{Value, json};
@@ -117,7 +118,7 @@ async fn place(
             continue;
         }
         // Mounted by its name, a copy may be written to.
-        if let Some(options) = options.or_else(|| docker_front_core::copies::kind_of(&name).map(|_| json!({}))) {
+        if let Some(options) = options.or_else(|| docker_front_api::copies::kind_of(&name).map(|_| json!({}))) {
             volumes::find_or_create(call, &name, options).await?;
         }
         placement.volumes.push(name);

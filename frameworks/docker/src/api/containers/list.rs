@@ -11,7 +11,8 @@ use axum::{
     http::Method,
     response::{IntoResponse, Response},
 };
-use docker_front_core::{Container, View, labels};
+use docker_front_api::labels;
+use docker_front_core::{Container, View};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 

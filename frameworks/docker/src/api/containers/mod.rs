@@ -16,7 +16,6 @@ mod references;
 pub(super) mod temporary;
 
 pub(crate) use copied_files::describe_copied;
-pub use copied_files::read_path_state;
 pub(crate) use copies::{delete_copied, fill_copy, list_copies};
 pub(crate) use create::create;
 pub(crate) use exec::{Execs, exec, pass_exec};
@@ -38,7 +37,8 @@ use axum::{
     http::{Method, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use docker_front_core::{Command, Container, labels};
+use docker_front_api::labels;
+use docker_front_core::{Command, Container};
 use futures::future::join_all;
 use proto_types::AgentId;
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! The volumes, directories and `docker.sock` that a new container mounts.
 
 use super::{items, text};
-use docker_front_core::access::is_engine_socket;
+use docker_front_api::mounts::is_engine_socket;
 use serde_json::{Value, json};
 
 const PROPAGATIONS: [&str; 6] = ["private", "rprivate", "shared", "rshared", "slave", "rslave"];

@@ -4,7 +4,7 @@
 //! `proffer.invalid/OWNER/NAME`. No registry has that domain, so no pull can set such a tag.
 
 pub(super) use access::docker::is_private;
-pub(super) use docker_front_core::image_name::{InvalidName, Name};
+pub(super) use docker_front_api::image_name::{InvalidName, Name};
 
 /// Stands for the colon before a registry's port, which only the first part of a name may contain.
 const PORT_SEPARATOR: &str = "__";

@@ -21,7 +21,8 @@ use axum::{
     http::{HeaderMap, Method, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use docker_front_core::{TagChange, labels};
+use docker_front_api::labels;
+use docker_front_core::TagChange;
 use serde_json::{Value, json};
 use std::io;
 

@@ -11,7 +11,8 @@ use axum::{
     extract::Request,
     response::{IntoResponse, Response},
 };
-use docker_front_core::{Conditions, ContainerState, Node, View, copies};
+use docker_front_api::copies;
+use docker_front_core::{Conditions, ContainerState, Node, View};
 use proto_types::release::VERSION;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

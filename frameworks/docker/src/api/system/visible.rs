@@ -1,7 +1,8 @@
 //! Decides which events a caller sees, and gives them the pool's names and ids.
 
 use crate::api::{Call, Failure, images};
-use docker_front_core::{View, labels};
+use docker_front_api::labels;
+use docker_front_core::View;
 use proto_types::AgentId;
 use serde_json::Value;
 use std::{

@@ -2,7 +2,8 @@
 
 use super::remove;
 use crate::{term::Term, tunnel::CopyRequest};
-use docker_front_core::{Volume, copies};
+use docker_front_api::copies;
+use docker_front_core::Volume;
 use proto_types::AgentId;
 use std::{
     collections::BTreeMap,

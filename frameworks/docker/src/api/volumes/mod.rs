@@ -14,7 +14,8 @@ use axum::{
     http::{Method, StatusCode},
     response::{IntoResponse, Response},
 };
-use docker_front_core::{Answer, Command, Conditions, Volume, access, copies, labels};
+use docker_front_api::{copies, labels};
+use docker_front_core::{Answer, Command, Conditions, Volume, access};
 use proto_types::AgentId;
 use serde_json::{Value, json};
 use std::sync::Arc;

@@ -15,7 +15,8 @@ use axum::{
     http::{Method, StatusCode},
     response::{IntoResponse, Response},
 };
-use docker_front_core::{Command, Volume, copies, labels};
+use docker_front_api::{copies, labels};
+use docker_front_core::{Command, Volume};
 use proto_types::AgentId;
 use serde_json::json;
 

@@ -5,8 +5,9 @@ use crate::{
     kernel::{Event, hosts::AgentIndex},
     world::World,
 };
+use docker_front_api::labels;
 use docker_front_core::{
-    ContainerState, Inventory, NodeReport, ReportedContainer, labels,
+    ContainerState, Inventory, NodeReport, ReportedContainer,
     node_executor::{Observed, State, key_of},
 };
 use proto_types::{AgentId, KillPolicy, TaskId, TaskInfo, TaskKey, TaskState, TaskStatus};

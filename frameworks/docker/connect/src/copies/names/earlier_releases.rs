@@ -2,8 +2,7 @@
 
 use super::{CopyFinder, Origin, scope_key};
 use anyhow::{Result, bail};
-use docker_front::cluster::ListedVolume;
-use docker_front_core::copies;
+use docker_front_api::{cluster::ListedVolume, copies};
 use std::path::Path;
 
 impl CopyFinder {

@@ -7,8 +7,10 @@ mod earlier_releases;
 
 use super::origin::{Origin, Origins};
 use anyhow::Result;
-use docker_front::cluster::{ListedVolume, Volumes};
-use docker_front_core::copies;
+use docker_front_api::{
+    cluster::{ListedVolume, Volumes},
+    copies,
+};
 use proffer_client::secrets;
 use serde_json::Value;
 use std::{

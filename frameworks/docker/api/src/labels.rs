@@ -7,7 +7,7 @@ pub const AGENT: &str = "proffer.agent";
 /// The agent's id. Several agents may share an engine, so lists and events of an agent are filtered by this too.
 pub const AGENT_ID: &str = "proffer.agent-id";
 pub const OWNER: &str = proto_types::task::OWNER_LABEL;
-/// The container's [`crate::Key`].
+/// The key by which the front knows the container.
 pub const KEY: &str = "proffer.container";
 /// The container's key. The ids of its claims begin with it.
 pub const TASK: &str = "proffer.task";
