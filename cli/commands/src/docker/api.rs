@@ -1,15 +1,18 @@
 //! The client of the Docker front's routes for Proffer's own commands.
 
 use anyhow::{Result, bail};
+use docker_front_api::{
+    cluster::{self, OwnImageQuery, Volumes},
+    error::message_of,
+};
 use proffer_client::{
     api_address::ApiAddress,
     discovery::{Instances, Wanted},
-    framework_api::Servers,
+    framework_api::{Answer, Servers},
     printable,
 };
 use proffer_framework::operator::Operator;
 use reqwest::{Method, StatusCode};
-use serde_json::Value;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -25,13 +28,22 @@ pub(crate) async fn fronts(operator: &Operator) -> Vec<String> {
     operator.discovery().framework_names(ROLE)
 }
 
-pub(crate) async fn ask(
-    operator: &Operator,
-    front: &str,
-    method: Method,
-    path: &str,
-    query: &[(&str, &str)],
-) -> Result<Value> {
+pub(crate) async fn volumes(operator: &Operator, front: &str) -> Result<Volumes> {
+    let answer = ask(operator, front, Method::GET, cluster::VOLUMES_PATH, &[]).await?;
+    Ok(serde_json::from_slice(&answer.body)?)
+}
+
+pub(crate) async fn remove_volume(operator: &Operator, front: &str, name: &str) -> Result<()> {
+    ask(operator, front, Method::DELETE, &cluster::volume_path(name), &[]).await.map(drop)
+}
+
+async fn has_own_image(operator: &Operator, front: &str, query: &OwnImageQuery) -> Result<bool> {
+    let answer = ask(operator, front, Method::GET, cluster::OWN_IMAGE_PATH, &query.pairs()).await?;
+    Ok(serde_json::from_slice(&answer.body)?)
+}
+
+/// Sends one request. A refusal becomes an error.
+async fn ask(operator: &Operator, front: &str, method: Method, path: &str, query: &[(&str, &str)]) -> Result<Answer> {
     let wanted = Wanted { role: ROLE, name: front.to_owned(), ..Wanted::default() };
     let instances = Instances::new(wanted, Some(operator.discovery().clone()));
     let url = |server: &ApiAddress| {
@@ -44,9 +56,9 @@ pub(crate) async fn ask(
     };
     let answer = Servers::of(instances).ask(&method, url, None).await?;
     match answer.status {
-        status if status.is_success() => Ok(answer.json()),
+        status if status.is_success() => Ok(answer),
         StatusCode::NOT_IMPLEMENTED => bail!("the Docker front is older than 0.5"),
-        status => bail!("{}", answer.json()["message"].as_str().unwrap_or(status.as_str())),
+        status => bail!("{}", message_of(status, &answer.body)),
     }
 }
 
@@ -54,10 +66,9 @@ pub(crate) async fn ask(
 /// get it.
 pub(crate) async fn warn_of_own_image(operator: &Operator, image: &str) {
     let is_own = async {
-        let path = docker_front_api::cluster::OWN_IMAGE_PATH;
-        let query = [("name", image)];
+        let query = OwnImageQuery { name: image.to_owned() };
         for front in fronts(operator).await {
-            if ask(operator, &front, Method::GET, path, &query).await.is_ok_and(|is_own| is_own == true) {
+            if has_own_image(operator, &front, &query).await.unwrap_or(false) {
                 return true;
             }
         }

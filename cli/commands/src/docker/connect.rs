@@ -4,6 +4,7 @@ use crate::{interrupts::Interrupts, output, security::token::join_commands::quot
 use anyhow::{Context, Result, anyhow, bail};
 use clap::Args;
 use docker_connect::Socket;
+use docker_front_api::error::message_of;
 use proffer_client::{
     api_address::ApiAddress,
     credentials::is_loopback,
@@ -99,7 +100,7 @@ async fn ping(front: &Instances) -> Result<Answer> {
     match answer.status {
         StatusCode::OK if answer.headers.contains_key("api-version") => Ok(answer),
         StatusCode::OK | StatusCode::NOT_FOUND => bail!("the server at this address is not `proffer docker`"),
-        status => bail!("{}", answer.json()["message"].as_str().unwrap_or(status.as_str())),
+        status => bail!("{}", message_of(status, &answer.body)),
     }
 }
 

@@ -1,13 +1,12 @@
 //! The client of the Docker front's routes for volumes.
 
 use super::list::Volume;
-use crate::docker::api::{TIMEOUT, ask, fronts};
+use crate::docker::api::{self, TIMEOUT, fronts};
 use anyhow::{Context, Result, bail};
-use docker_front_api::cluster::{ListedVolume, VOLUMES_PATH, Volumes};
+use docker_front_api::cluster::ListedVolume;
 use futures::future::join_all;
 use proffer_client::printable;
 use proffer_framework::operator::{Operator, v1};
-use reqwest::Method;
 use tokio::time::timeout;
 
 /// The fronts' volumes that lie on agents. It warns if they are unknown.
@@ -19,15 +18,14 @@ pub(super) async fn list(operator: &Operator) -> Vec<Volume> {
 }
 
 async fn volumes_of(operator: &Operator, front: &str) -> Vec<ListedVolume> {
-    let listed = timeout(TIMEOUT, Box::pin(read(operator, front))).await.context("the Docker front does not answer");
-    listed.flatten().unwrap_or_else(|why| {
-        eprintln!("proffer: the volumes of Docker are unknown: {}", printable::lines(&format!("{why:#}")));
-        Vec::new()
-    })
-}
-
-async fn read(operator: &Operator, front: &str) -> Result<Vec<ListedVolume>> {
-    Ok(serde_json::from_value::<Volumes>(ask(operator, front, Method::GET, VOLUMES_PATH, &[]).await?)?.volumes)
+    let answer = timeout(TIMEOUT, Box::pin(api::volumes(operator, front))).await;
+    match answer.context("the Docker front does not answer").flatten() {
+        Ok(listed) => listed.volumes,
+        Err(why) => {
+            eprintln!("proffer: the volumes of Docker are unknown: {}", printable::lines(&format!("{why:#}")));
+            Vec::new()
+        }
+    }
 }
 
 /// Another front may have a volume of the same name on another agent.
@@ -35,9 +33,7 @@ pub(super) async fn remove(operator: &Operator, record: &v1::VolumeRecord) -> Re
     let is_meant = |volume: &ListedVolume| volume.name == record.id && volume.agent_id == record.agent_id;
     for front in fronts(operator).await {
         if volumes_of(operator, &front).await.iter().any(is_meant) {
-            return ask(operator, &front, Method::DELETE, &format!("{VOLUMES_PATH}/{}", record.id), &[])
-                .await
-                .map(drop);
+            return api::remove_volume(operator, &front, &record.id).await;
         }
     }
     bail!("no Docker front that answers has the volume {}", record.id)

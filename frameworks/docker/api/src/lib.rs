@@ -4,6 +4,7 @@
 
 pub mod cluster;
 pub mod copies;
+pub mod error;
 pub mod image_name;
 pub mod labels;
 pub mod mounts;

@@ -32,7 +32,7 @@ impl ExecWarnings {
         if warnings.is_empty() || response.status() != StatusCode::CREATED {
             return Ok(response);
         }
-        let created = front::json(response.into_body()).await?;
+        let created: Value = front::json(response.into_body()).await?;
         self.0.lock().await.insert(created["Id"].as_str().unwrap_or_default().to_owned(), warnings);
         Ok((StatusCode::CREATED, Json(created)).into_response())
     }

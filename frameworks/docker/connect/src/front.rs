@@ -6,7 +6,7 @@ use axum::{
     body::Body,
     http::{HeaderValue, Method, Request, Response, StatusCode, header},
 };
-use docker_front_api::copies::PRIVILEGED_HEADER;
+use docker_front_api::{copies::PRIVILEGED_HEADER, error::message_of};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
 use nix::sys::socket::{setsockopt, sockopt};
@@ -16,6 +16,7 @@ use proffer_client::{
     discovery::{Instances, RESTART_TIME, Retry},
     tls::{self, Expected},
 };
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::{io, pin::pin, time::Duration};
 use tokio::{
@@ -101,11 +102,16 @@ impl Front {
         if status.is_success() {
             return Ok(response);
         }
-        let answer = json(response.into_body()).await.unwrap_or_default();
-        Err(Refusal(status, answer["message"].as_str().unwrap_or(status.as_str()).to_owned()).into())
+        let body = axum::body::to_bytes(response.into_body(), ANSWER_BYTES_MAX).await.unwrap_or_default();
+        Err(Refusal(status, message_of(status, &body)).into())
     }
 
+    /// Reads one of Docker's own routes, whose answers differ between engines.
     pub(super) async fn get(&mut self, path: &str) -> Result<Value> {
+        self.get_as(path).await
+    }
+
+    pub(super) async fn get_as<T: DeserializeOwned>(&mut self, path: &str) -> Result<T> {
         json(self.ask(Method::GET, path, Body::empty()).await?.into_body()).await
     }
 
@@ -133,7 +139,7 @@ impl Front {
     }
 }
 
-pub(super) async fn json(body: Body) -> Result<Value> {
+pub(super) async fn json<T: DeserializeOwned>(body: Body) -> Result<T> {
     Ok(serde_json::from_slice(&axum::body::to_bytes(body, ANSWER_BYTES_MAX).await?)?)
 }
 

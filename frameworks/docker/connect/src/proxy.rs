@@ -13,6 +13,7 @@ use axum::{
     http::{Method, Request, Response, StatusCode},
     response::IntoResponse,
 };
+use docker_front_api::error::ErrorBody;
 use docker_relay::{Expected, relay};
 use hyper::{
     body::{Bytes, Frame, Incoming, SizeHint},
@@ -152,5 +153,5 @@ impl hyper::body::Body for Reported {
 
 fn failure(error: &anyhow::Error) -> Response<Body> {
     let status = error.downcast_ref().map_or(StatusCode::SERVICE_UNAVAILABLE, |Refusal(status, _)| *status);
-    (status, Json(serde_json::json!({"message": proffer_client::exit::chain(error.as_ref())}))).into_response()
+    (status, Json(ErrorBody { message: proffer_client::exit::chain(error.as_ref()) })).into_response()
 }

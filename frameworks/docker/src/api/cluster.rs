@@ -10,13 +10,12 @@ use axum::{
     routing::{delete, get, post},
 };
 use docker_front_api::{
-    cluster::{ListedVolume, OWN_IMAGE_PATH, VOLUME_PATH, VOLUMES_PATH, Volumes},
+    cluster::{ListedVolume, OWN_IMAGE_PATH, OwnImageQuery, VOLUME_PATH, VOLUMES_PATH, Volumes},
     labels,
 };
 use docker_front_core::Volume;
 use framework_durable::dry_run::{self, Decision, DryRunRequest, DryRunResponse};
 use proffer_server::gate::{Caller, Need, Route};
-use serde::Deserialize;
 use std::sync::Arc;
 
 /// The handlers for volumes check the permission: owners reach their own, and operators all.
@@ -80,15 +79,9 @@ async fn remove(
     Ok(StatusCode::NO_CONTENT)
 }
 
-#[derive(Deserialize)]
-struct ImageName {
-    #[serde(default)]
-    name: String,
-}
-
 async fn has_own_image(
     Extension(term): Extension<Arc<Term>>,
-    Query(ImageName { name }): Query<ImageName>,
+    Query(OwnImageQuery { name }): Query<OwnImageQuery>,
     extensions: Extensions,
 ) -> Json<bool> {
     Json(images::is_own_tag(&term.view(), Caller::of(&extensions).principal.as_str(), &name))
@@ -96,7 +89,8 @@ async fn has_own_image(
 
 async fn drain(Extension(term): Extension<Arc<Term>>, Json(request): Json<DryRunRequest>) -> Json<DryRunResponse> {
     let view = term.view();
-    let stopped = view.containers.values().filter(|one| request.without.iter().any(|id| id == one.agent.as_str()));
+    let stopped =
+        view.containers.values().filter(|container| request.without.iter().any(|id| id == container.agent.as_str()));
     let tasks = stopped.filter_map(|container| {
         let then = if container.has_restart_policy { "starts again when its agent is back" } else { "stays stopped" };
         let reason = format!("a container of the Docker front never moves, so it {then}");

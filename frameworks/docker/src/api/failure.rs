@@ -6,9 +6,9 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
+use docker_front_api::error::ErrorBody;
 use docker_front_core::{Refusal, access::Denied};
 use framework_durable::proxy::RequestError;
-use serde_json::json;
 
 /// A status and `{"message": ...}`.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -81,7 +81,7 @@ impl From<RequestError> for Failure {
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        let body = Json(json!({ "message": self.message }));
+        let body = Json(ErrorBody { message: self.message.clone() });
         let refusal = (self.status == StatusCode::FORBIDDEN).then_some(Extension(Forbidden(self.message)));
         (self.status, refusal, body).into_response()
     }

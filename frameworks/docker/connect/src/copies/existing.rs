@@ -1,7 +1,7 @@
 //! The copies of containers that exist: it updates them before a start or an exec, and reports those that are outdated.
 
 use super::{
-    Copies, ListedCopy,
+    Copies,
     conflict::quoted,
     container::Container,
     names,
@@ -14,6 +14,7 @@ use axum::{
     body::Body,
     http::{Method, StatusCode},
 };
+use docker_front_api::copies::{self, ListedCopy};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::time::sleep;
 
@@ -137,7 +138,7 @@ impl Copies {
     ) -> Result<()> {
         let Update { volume, root, .. } = update;
         let origins = self.origins(copy)?;
-        let present = Origin::at(docker_front_api::copies::kind_of(volume).unwrap_or_default(), root);
+        let present = Origin::at(copies::kind_of(volume).unwrap_or_default(), root);
         let recorded = origins.read(volume).and_then(|origin| origin.folder);
         if recorded.is_none() {
             return origins.write(volume, &present);
@@ -182,7 +183,7 @@ impl Copies {
     async fn outdated_notes(&self, front: &mut Front) -> Result<BTreeSet<String>> {
         let mut notes = BTreeSet::new();
         for running in front.get("/containers/json").await?.as_array().into_iter().flatten() {
-            if !running["Mounts"].to_string().contains(docker_front_api::copies::PREFIX) {
+            if !running["Mounts"].to_string().contains(copies::PREFIX) {
                 continue;
             }
             let path = format!("/containers/{}", running["Id"].as_str().unwrap_or_default());

@@ -26,13 +26,13 @@ use axum::{
 };
 use docker_front_api::{
     cluster::{ListedVolume, VOLUMES_PATH, Volumes},
-    copies, labels,
+    copies::{self, ListedCopy},
+    labels,
 };
 use mounts::CopiedPath;
 use names::CopyFinder;
 use origin::{Origin, Origins};
 use proffer_client::secrets;
-use serde::Deserialize;
 use serde_json::Value;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -58,21 +58,6 @@ pub(super) struct Copies {
     /// Compose creates the containers that share a copy at the same time.
     turn: Mutex<()>,
     check_requested: Notify,
-}
-
-/// A copy in the front's list of a container's copies.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
-struct ListedCopy {
-    volume: String,
-    /// Its path on the machine that made it.
-    path: String,
-    /// It changes when the volume is created again.
-    id: String,
-    /// Tells the cluster from others. It is empty for a front that is older than 0.6.
-    pool: String,
-    /// None: it was not asked for, or the front cannot tell.
-    is_unchanged: Option<bool>,
 }
 
 /// The mounts of a container that this machine has just created.
@@ -120,7 +105,7 @@ impl Copies {
         if response.status() != StatusCode::CREATED {
             return Ok(response);
         }
-        let mut created = front::json(response.into_body()).await?;
+        let mut created: Value = front::json(response.into_body()).await?;
         let container = format!("/containers/{}", created["Id"].as_str().unwrap_or_default());
         // Compose creates its containers at the same time, so the first list lacks the copies of the others.
         if !new.unplaced.is_empty()
@@ -196,12 +181,13 @@ impl Copies {
 }
 
 async fn list(front: &mut Front, container: &str) -> Result<Vec<ListedCopy>> {
-    Ok(serde_json::from_value(front.get(&format!("{container}/copies")).await?)?)
+    front.get_as(&copies::route(container)).await
 }
 
 /// Whether no container has changed the copy. Returns `None` if the front cannot tell.
 async fn is_unchanged(front: &mut Front, container: &str, volume: &str) -> Result<Option<bool>> {
-    let listed: Vec<ListedCopy> = serde_json::from_value(front.get(&format!("{container}/copies?changes=1")).await?)?;
+    let path = format!("{}?{}=1", copies::route(container), copies::CHANGES_PARAMETER);
+    let listed: Vec<ListedCopy> = front.get_as(&path).await?;
     Ok(listed.iter().find(|copy| copy.volume == volume).and_then(|copy| copy.is_unchanged))
 }
 
@@ -228,11 +214,11 @@ fn invalid(error: anyhow::Error) -> Refusal {
 }
 
 async fn volumes(front: &mut Front) -> Result<Volumes> {
-    match front.get(VOLUMES_PATH).await {
+    match front.get_as(VOLUMES_PATH).await {
         Err(error) if matches!(error.downcast_ref(), Some(Refusal(StatusCode::NOT_IMPLEMENTED, _))) => {
             Ok(volumes_of_version_04(&front.get("/volumes").await?))
         }
-        listed => Ok(serde_json::from_value(listed?)?),
+        listed => listed,
     }
 }
 

@@ -1,7 +1,6 @@
 //! Brings one copy up to date with this machine's files.
 
 use super::{
-    ListedCopy,
     conflict::{Conflict, some_paths},
     databases,
     files::{self, Listing, Versions},
@@ -16,7 +15,7 @@ use axum::{
     http::{Method, StatusCode},
 };
 use docker_front_api::{
-    copies::{self, FileState},
+    copies::{self, FileState, ListedCopy},
     path_stat::read_path_state,
 };
 use proffer_client::secrets;
@@ -76,7 +75,7 @@ impl Update {
         Self {
             container: container.to_owned(),
             starting: None,
-            url: format!("{container}/copies?volume={}", copy.volume),
+            url: format!("{}?{}={}", copies::route(container), copies::VOLUME_PARAMETER, copy.volume),
             volume: copy.volume.clone(),
             is_file: copies::kind_of(&copy.volume) == Some(copies::FILE),
             root: PathBuf::new(),
@@ -221,7 +220,10 @@ impl Update {
         match self.expected {
             Expected::Empty => Ok(Some(States::new())),
             Expected::AsRecorded => Ok(None),
-            Expected::Anything { .. } => self.describe(front, now.keys().chain(deleted).collect(), "&quick=1").await,
+            Expected::Anything { .. } => {
+                let quick = format!("&{}=1", copies::QUICK_PARAMETER);
+                self.describe(front, now.keys().chain(deleted).collect(), &quick).await
+            }
         }
     }
 
@@ -270,13 +272,14 @@ impl Update {
         let url = format!("{}{options}", self.url);
         let mut states = States::new();
         for paths in paths.chunks(PATHS_PER_REQUEST) {
-            let answer = match front.ask(Method::POST, &url, serde_json::to_vec(paths)?.into()).await {
-                Err(error) if matches!(error.downcast_ref(), Some(Refusal(StatusCode::NOT_IMPLEMENTED, _))) => {
-                    return Ok(None);
-                }
-                answer => front::json(answer?.into_body()).await?,
-            };
-            let found = paths.iter().zip(serde_json::from_value::<Vec<Option<FileState>>>(answer)?);
+            let answer: Vec<Option<FileState>> =
+                match front.ask(Method::POST, &url, serde_json::to_vec(paths)?.into()).await {
+                    Err(error) if matches!(error.downcast_ref(), Some(Refusal(StatusCode::NOT_IMPLEMENTED, _))) => {
+                        return Ok(None);
+                    }
+                    answer => front::json(answer?.into_body()).await?,
+                };
+            let found = paths.iter().zip(answer);
             states.extend(found.filter_map(|(path, state)| Some(((*path).clone(), state?))));
         }
         Ok(Some(states))

@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use docker_front_api::{
-    copies::{FILE, FileState, ROOT},
+    copies::{FILE, FileState, QUICK_PARAMETER, ROOT},
     path_stat::read_path_state,
 };
 use proto_types::AgentId;
@@ -36,7 +36,7 @@ pub(crate) async fn describe_copied(call: Call, request: Request) -> Result<Resp
     if let Some(states) = call.term.engines.describe_files(agent, name, &paths).await {
         return Ok(Json(states).into_response());
     }
-    if call.flag("quick") {
+    if call.flag(QUICK_PARAMETER) {
         return Err(Failure::new(StatusCode::NOT_IMPLEMENTED, "the node executor cannot read the volume"));
     }
     let through = open_copy(&call, &container, name).await?;

@@ -20,7 +20,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use docker_front_api::{
-    copies::{self, DIRECTORY, FILE, ROOT},
+    copies::{self, DIRECTORY, FILE, ListedCopy, ROOT},
     labels,
 };
 use docker_front_core::Container;
@@ -127,11 +127,15 @@ pub(crate) async fn list_copies(call: Call, _: Request) -> Result<Response, Fail
     let mut listed = Vec::new();
     for name in container.volumes.iter().filter(|name| copies::kind_of(name).is_some()) {
         let found = &own_volume(&call, &container.agent, name).await?["Labels"];
-        let mut copy = json!({
-            "Volume": name, "Path": found[labels::COPY_OF], "Id": found[labels::COPY_ID], "Pool": call.term.view().pool(),
-        });
-        if let Some(volume) = call.term.view().volumes.get(name).filter(|_| call.flag("changes")) {
-            copy["IsUnchanged"] = volumes::caches::is_cache(&call.term, volume).await.into();
+        let mut copy = ListedCopy {
+            volume: name.clone(),
+            path: text(&found[labels::COPY_OF]).to_owned(),
+            id: text(&found[labels::COPY_ID]).to_owned(),
+            pool: call.term.view().pool().to_owned(),
+            is_unchanged: None,
+        };
+        if let Some(volume) = call.term.view().volumes.get(name).filter(|_| call.flag(copies::CHANGES_PARAMETER)) {
+            copy.is_unchanged = volumes::caches::is_cache(&call.term, volume).await;
         }
         listed.push(copy);
     }
@@ -141,7 +145,7 @@ pub(crate) async fn list_copies(call: Call, _: Request) -> Result<Response, Fail
 /// The container, and the kind and name of its copy in the parameter `volume`.
 pub(super) async fn named_copy(call: &Call) -> Result<(Arc<Container>, &'static str, &str), Failure> {
     let container = find(call, &call.name)?;
-    let name = call.param("volume").unwrap_or_default();
+    let name = call.param(copies::VOLUME_PARAMETER).unwrap_or_default();
     privileged::check_use(call, &container).await?;
     let kind = copies::kind_of(name).filter(|_| container.volumes.contains(name));
     let kind = kind.ok_or_else(|| Failure::invalid(format!("container {} has no copy {name}", container.name)))?;
