@@ -67,7 +67,7 @@ impl Term {
         if let Err(Refusal::NoRoom { message, agent: Some(agent) }) = &answer
             && let Some(cause) = Box::pin(self.why_not_offered(agent)).await
         {
-            return Err(Failure::unavailable(format!("{message}; agent {}: {cause}", self.view().hostname(agent))));
+            return Err(Failure::busy(format!("{message}; agent {}: {cause}", self.view().hostname(agent))));
         }
         Ok(answer?)
     }

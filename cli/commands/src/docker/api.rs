@@ -12,7 +12,8 @@ use proffer_client::{
     printable,
 };
 use proffer_framework::operator::Operator;
-use reqwest::{Method, StatusCode};
+use proto_types::refusal_code::RefusalCode;
+use reqwest::Method;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -55,10 +56,10 @@ async fn ask(operator: &Operator, front: &str, method: Method, path: &str, query
         url
     };
     let answer = Servers::of(instances).ask(&method, url, None).await?;
-    match answer.status {
-        status if status.is_success() => Ok(answer),
-        StatusCode::NOT_IMPLEMENTED => bail!("the Docker front is older than 0.5"),
-        status => bail!("{}", message_of(status, &answer.body)),
+    match answer.refusal_code() {
+        None => Ok(answer),
+        Some(RefusalCode::UnknownRoute) => bail!("the Docker front is older than 0.5"),
+        Some(_) => bail!("{}", message_of(answer.status, &answer.body)),
     }
 }
 

@@ -8,11 +8,12 @@ use docker_front_api::error::message_of;
 use proffer_client::{
     api_address::ApiAddress,
     credentials::is_loopback,
-    discovery::{Instances, RESTART_TIME, Retry, Wanted},
+    discovery::{FAILOVER_TIME, Instances, RESTART_TIME, Retry, Wanted},
     framework_api::{Answer, Servers, Unanswered},
 };
 use proffer_framework::{MasterAddress, operator::Operator};
-use reqwest::{Method, StatusCode};
+use proto_types::refusal_code::RefusalCode;
+use reqwest::Method;
 use std::{path::PathBuf, process::ExitCode};
 
 /// What `docker connect` takes.
@@ -96,11 +97,19 @@ async fn ping(front: &Instances) -> Result<Answer> {
         url.set_path("/_ping");
         url
     };
-    let answer = servers.ask(&Method::GET, route, None).await.map_err(|why| no_front(&why))?;
-    match answer.status {
-        StatusCode::OK if answer.headers.contains_key("api-version") => Ok(answer),
-        StatusCode::OK | StatusCode::NOT_FOUND => bail!("the server at this address is not `proffer docker`"),
-        status => bail!("{}", message_of(status, &answer.body)),
+    let mut retry = Retry::new(Some(print_wait));
+    loop {
+        let answer = servers.ask(&Method::GET, route, None).await.map_err(|why| no_front(&why))?;
+        let message = message_of(answer.status, &answer.body);
+        match answer.refusal_code() {
+            None if answer.headers.contains_key("api-version") => return Ok(answer),
+            None | Some(RefusalCode::NotFound | RefusalCode::UnknownRoute) => {
+                bail!("the server at this address is not `proffer docker`")
+            }
+            // A front that has just started has no engine yet.
+            Some(RefusalCode::Busy) if retry.pause(FAILOVER_TIME, &message).await => {}
+            Some(_) => bail!("{message}"),
+        }
     }
 }
 

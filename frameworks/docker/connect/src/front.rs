@@ -14,8 +14,10 @@ use proffer_client::{
     api_address::ApiAddress,
     channel::{self, Stream},
     discovery::{Instances, RESTART_TIME, Retry},
+    framework_api::Answer,
     tls::{self, Expected},
 };
+use proto_types::refusal_code::RefusalCode;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::{io, pin::pin, time::Duration};
@@ -37,8 +39,32 @@ const ANSWER_BYTES_MAX: usize = 64 << 20;
 
 /// An error in the form of Docker's API.
 #[derive(Debug, thiserror::Error)]
-#[error("{1}")]
-pub(super) struct Refusal(pub(super) StatusCode, pub(super) String);
+#[error("{message}")]
+pub(super) struct Refusal {
+    pub(super) status: StatusCode,
+    /// The front's code. It is `None` if this program itself refuses.
+    code: Option<RefusalCode>,
+    pub(super) message: String,
+}
+
+impl Refusal {
+    /// A refusal by this program.
+    pub(super) const fn new(status: StatusCode, message: String) -> Self {
+        Self { status, code: None, message }
+    }
+
+    async fn read(response: Response<Body>) -> Self {
+        let (head, body) = response.into_parts();
+        let body = axum::body::to_bytes(body, ANSWER_BYTES_MAX).await.unwrap_or_default();
+        let answer = Answer { status: head.status, headers: head.headers, body, is_repeated: false };
+        Self { status: answer.status, code: answer.refusal_code(), message: message_of(answer.status, &answer.body) }
+    }
+}
+
+/// The code with which the front has refused a request, if that is the cause of this error.
+pub(super) fn refusal_code(error: &anyhow::Error) -> Option<RefusalCode> {
+    error.downcast_ref::<Refusal>()?.code
+}
 
 #[derive(Debug)]
 pub(super) struct Front {
@@ -98,12 +124,10 @@ impl Front {
     /// Sends a request of this program's own. An error of the front becomes a [`Refusal`].
     pub(super) async fn ask(&mut self, method: Method, path: &str, body: Body) -> Result<Response<Body>> {
         let response = self.send(Request::builder().method(method).uri(path).body(body)?).await?;
-        let status = response.status();
-        if status.is_success() {
+        if response.status().is_success() {
             return Ok(response);
         }
-        let body = axum::body::to_bytes(response.into_body(), ANSWER_BYTES_MAX).await.unwrap_or_default();
-        Err(Refusal(status, message_of(status, &body)).into())
+        Err(Refusal::read(response).await.into())
     }
 
     /// Reads one of Docker's own routes, whose answers differ between engines.
@@ -133,7 +157,7 @@ impl Front {
             }
         };
         match timeout(CAUSE_TIMEOUT, Box::pin(ping)).await.ok().flatten() {
-            Some(answer) => answer.err().map(|Refusal(_, why)| why),
+            Some(answer) => answer.err().map(|refusal| refusal.message),
             None => Some("the Docker front cannot be reached; its machine may be restarting".to_owned()),
         }
     }

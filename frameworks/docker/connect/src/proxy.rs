@@ -152,6 +152,6 @@ impl hyper::body::Body for Reported {
 }
 
 fn failure(error: &anyhow::Error) -> Response<Body> {
-    let status = error.downcast_ref().map_or(StatusCode::SERVICE_UNAVAILABLE, |Refusal(status, _)| *status);
+    let status = error.downcast_ref::<Refusal>().map_or(StatusCode::SERVICE_UNAVAILABLE, |refusal| refusal.status);
     (status, Json(ErrorBody { message: proffer_client::exit::chain(error.as_ref()) })).into_response()
 }

@@ -79,9 +79,12 @@ pub enum Refusal {
     /// `agent` is set if the container can run on no other.
     #[error("{message}")]
     NoRoom { message: String, agent: Option<AgentId> },
-    /// The master or a suitable agent is missing.
+    /// The master, an agent or an engine is away or slow. A retry can help.
     #[error("{0}")]
     Unavailable(String),
+    /// The pool cannot serve the request until a user or an operator changes something.
+    #[error("{0}")]
+    Unsatisfiable(String),
 }
 
 /// Something that the front did to a container without being asked, or could not do.
@@ -108,7 +111,7 @@ impl Refusal {
             Self::NotFound(_) => 404,
             Self::Conflict(_) => 409,
             Self::PortTaken(_) => 500,
-            Self::NoRoom { .. } | Self::Unavailable(_) => 503,
+            Self::NoRoom { .. } | Self::Unavailable(_) | Self::Unsatisfiable(_) => 503,
         }
     }
 }

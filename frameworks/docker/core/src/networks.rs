@@ -225,7 +225,7 @@ impl Pool {
 
 fn check_size(kind: &str, body: &Value, existing: usize) -> Result<(), Refusal> {
     if existing >= RECORDS_MAX {
-        return Err(Refusal::Unavailable(format!("the pool has {RECORDS_MAX} {kind}s; run `docker {kind} prune`")));
+        return Err(Refusal::Unsatisfiable(format!("the pool has {RECORDS_MAX} {kind}s; run `docker {kind} prune`")));
     }
     match body.to_string().len() {
         0..=BODY_BYTES_MAX => Ok(()),

@@ -150,7 +150,7 @@ impl View {
         let allowed = self.engines().filter(|node| conditions.unmet_constraint(node).is_none());
         allowed
             .min_by_key(|node| (conditions.unmet_wishes(node), node.joined))
-            .ok_or_else(|| Refusal::Unavailable(format!("no agent meets {conditions}")))
+            .ok_or_else(|| Refusal::Unsatisfiable(format!("no agent meets {conditions}")))
     }
 
     /// An agent whose engine can create overlay networks.

@@ -4,7 +4,7 @@ use super::{Api, Call, Failure, Inside, routes};
 use access::Forbidden;
 use axum::{
     extract::{Request, State},
-    http::{HeaderMap, Method, StatusCode, header},
+    http::{HeaderMap, Method, header},
     response::{IntoResponse, Response},
 };
 use framework_durable::proxy::{Leader, find_leader};
@@ -69,11 +69,11 @@ fn unknown(method: &Method, path: &str) -> Failure {
         return Failure::not_found("No such plugin: the Docker front has none");
     }
     if SWARM_AND_PLUGINS.contains(&first) || first == "containers" && plain.contains("/checkpoints") {
-        return Failure::unavailable(format!(
+        return Failure::no_swarm_mode(format!(
             "{method} {path}: Proffer's Docker front has no Swarm mode, plugins or checkpoints; run services with `proffer app`"
         ));
     }
-    Failure::new(StatusCode::NOT_IMPLEMENTED, format!("Proffer's Docker front does not implement {method} {path}"))
+    Failure::not_implemented(format!("Proffer's Docker front does not implement {method} {path}"))
 }
 
 /// An engine would resolve `..` in a path, and so serve another endpoint.
@@ -112,6 +112,7 @@ fn remove_headers(headers: &mut HeaderMap) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use axum::http::StatusCode;
 
     #[test]
     fn a_reference_cannot_lead_to_another_endpoint() {

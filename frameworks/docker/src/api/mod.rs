@@ -95,7 +95,7 @@ async fn forward_to_leader(State(api): State<Api>, mut request: Request, next: N
 /// Takes the connection of a node executor. Its secret only holds for the term that has invited it.
 async fn link(State(api): State<Api>, Extension(for_containers): Extension<Router>, request: Request) -> Response {
     let Some(term) = api.leadership.term() else {
-        return Failure::unavailable("this instance is not the leader").into_response();
+        return Failure::not_leader().into_response();
     };
     term.engines.accept(request, |agent, key| {
         let view = term.view();

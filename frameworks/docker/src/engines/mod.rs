@@ -10,10 +10,7 @@ mod links;
 pub(crate) use http::{Reply, exchange, json_request};
 pub(crate) use links::Setup;
 
-use crate::{
-    api::Failure,
-    tunnel::{CopyRequest, Stream, Target},
-};
+use crate::tunnel::{CopyRequest, Stream, Target};
 use axum::{
     body::Body,
     http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header},
@@ -44,7 +41,7 @@ const STATES_BYTES_MAX: u64 = 1 << 20;
 #[derive(Clone)]
 pub(crate) struct Engines(Arc<Links>);
 
-/// Why an engine gave no answer. Each case is a 503.
+/// Why an engine gave no answer.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("agent {0} is away; try again when it is back")]
@@ -62,12 +59,6 @@ impl Error {
             Some(io::ErrorKind::ConnectionRefused) => Self::Engine(agent.clone()),
             _ => Self::Broken(agent.clone(), error),
         }
-    }
-}
-
-impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
-        Self::unavailable(error.to_string())
     }
 }
 

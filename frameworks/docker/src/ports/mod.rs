@@ -188,7 +188,8 @@ fn refusal(address: SocketAddr, error: &listen::Error) -> Failure {
         listen::Error::Forbidden(_) => "the Docker front needs CAP_NET_BIND_SERVICE for ports below 1024".to_owned(),
         other => std::error::Error::source(other).map_or_else(|| other.to_string(), ToString::to_string),
     };
-    Failure::internal(format!("Bind for {address} failed: {why}"))
+    let message = format!("Bind for {address} failed: {why}");
+    if matches!(error, listen::Error::Taken(_)) { Failure::port_taken(message) } else { Failure::internal(message) }
 }
 
 async fn accept<F>(listener: Listener, disconnect: CancellationToken, relay: impl Fn(TcpStream) -> F)

@@ -150,7 +150,7 @@ impl Copies {
             return Ok(());
         }
         match super::is_unchanged(front, &container.path, volume).await? {
-            Some(false) => Err(Refusal(StatusCode::CONFLICT, of_removed_folder(container, update)).into()),
+            Some(false) => Err(Refusal::new(StatusCode::CONFLICT, of_removed_folder(container, update)).into()),
             Some(true) if present.folder.is_some() => origins.write(volume, &present),
             Some(true) => Ok(()),
             None => {

@@ -33,6 +33,7 @@ use mounts::CopiedPath;
 use names::CopyFinder;
 use origin::{Origin, Origins};
 use proffer_client::secrets;
+use proto_types::refusal_code::RefusalCode;
 use serde_json::Value;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -77,7 +78,7 @@ impl Copies {
     pub(super) async fn create(&self, front: &mut Front, request: Request<Body>) -> Result<Response<Body>> {
         let (mut head, body) = request.into_parts();
         let too_large =
-            |_| Refusal(StatusCode::PAYLOAD_TOO_LARGE, format!("the body has more than {BODY_BYTES_MAX} bytes"));
+            |_| Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, format!("the body has more than {BODY_BYTES_MAX} bytes"));
         let bytes = axum::body::to_bytes(body, BODY_BYTES_MAX).await.map_err(too_large)?;
         let mut body: Value = serde_json::from_slice(&bytes).unwrap_or_default();
         head.headers.remove(header::TRANSFER_ENCODING);
@@ -210,12 +211,12 @@ fn print<'a>(notes: impl IntoIterator<Item = &'a String>) {
 }
 
 fn invalid(error: anyhow::Error) -> Refusal {
-    Refusal(StatusCode::BAD_REQUEST, format!("{error:#}"))
+    Refusal::new(StatusCode::BAD_REQUEST, format!("{error:#}"))
 }
 
 async fn volumes(front: &mut Front) -> Result<Volumes> {
     match front.get_as(VOLUMES_PATH).await {
-        Err(error) if matches!(error.downcast_ref(), Some(Refusal(StatusCode::NOT_IMPLEMENTED, _))) => {
+        Err(error) if front::refusal_code(&error) == Some(RefusalCode::UnknownRoute) => {
             Ok(volumes_of_version_04(&front.get("/volumes").await?))
         }
         listed => listed,

@@ -19,6 +19,7 @@ use docker_front_api::{
     path_stat::read_path_state,
 };
 use proffer_client::secrets;
+use proto_types::refusal_code::RefusalCode;
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
@@ -160,7 +161,7 @@ impl Update {
         let mut plan = Plan::new(&before, &now, &deleted, &states);
         plan.add_sent(before.with_new_access(&now, &versions, |name| files::is_opened_up(&self.root, name)));
         if !plan.conflicts.is_empty() {
-            return Err(Refusal(StatusCode::CONFLICT, self.conflict(front, &plan.conflicts).await).into());
+            return Err(Refusal::new(StatusCode::CONFLICT, self.conflict(front, &plan.conflicts).await).into());
         }
         if let changed @ [_, ..] = &plan.add_replaced(&before, &replaced, &states)[..] {
             let paths = some_paths(&self.root, changed);
@@ -258,7 +259,7 @@ impl Update {
             let path = if self.is_file { target.to_owned() } else { format!("{target}/{name}") };
             let query = form_urlencoded::Serializer::new(String::new()).append_pair("path", &path).finish();
             let answer = match front.ask(Method::HEAD, &format!("{container}/archive?{query}"), Body::empty()).await {
-                Err(error) if matches!(error.downcast_ref(), Some(Refusal(StatusCode::NOT_FOUND, _))) => continue,
+                Err(error) if front::refusal_code(&error) == Some(RefusalCode::NotFound) => continue,
                 answer => answer?,
             };
             let state = read_path_state(answer.headers());
@@ -274,7 +275,7 @@ impl Update {
         for paths in paths.chunks(PATHS_PER_REQUEST) {
             let answer: Vec<Option<FileState>> =
                 match front.ask(Method::POST, &url, serde_json::to_vec(paths)?.into()).await {
-                    Err(error) if matches!(error.downcast_ref(), Some(Refusal(StatusCode::NOT_IMPLEMENTED, _))) => {
+                    Err(error) if front::refusal_code(&error) == Some(RefusalCode::UnknownRoute) => {
                         return Ok(None);
                     }
                     answer => front::json(answer?.into_body()).await?,
@@ -291,11 +292,13 @@ impl PlannedUpdate {
         let Self { mut update, mut now, versions, folders, plan } = self;
         // A refusal must not stop the start, because a node executor without root can never delete.
         if let Err(error) = delete(front, &update.url, plan.delete.iter().rev().collect()).await {
-            let why = error.downcast::<Refusal>()?.1;
+            let why = error.downcast::<Refusal>()?.message;
             if let Some(name) = plan.send.iter().find(|name| plan.delete.contains(*name)) {
-                return Err(
-                    Refusal(StatusCode::CONFLICT, cannot_replace(&files::path_of(&update.root, name), &why)).into()
-                );
+                return Err(Refusal::new(
+                    StatusCode::CONFLICT,
+                    cannot_replace(&files::path_of(&update.root, name), &why),
+                )
+                .into());
             }
             notes.push(update.keeps_deleted(&why));
             // The next start tries again.

@@ -31,7 +31,7 @@ pub(super) fn answer(mut front: Front, name: &str, request: &Request<Body>) -> R
         url.query_pairs().find(|(key, value)| key == wanted && !value.is_empty()).map(|(_, value)| value.into_owned())
     };
     let name = Name::from_parameters(&parameter("name").unwrap_or_default(), &parameter("tag").unwrap_or_default());
-    let name = name.map_err(|invalid| Refusal(StatusCode::BAD_REQUEST, invalid.to_string()))?;
+    let name = name.map_err(|invalid| Refusal::new(StatusCode::BAD_REQUEST, invalid.to_string()))?;
     let login = request.headers().get("x-registry-auth").and_then(|login| login.to_str().ok());
     let login = login.and_then(|login| URL_SAFE_NO_PAD.decode(login.trim_end_matches('=')).ok());
     let login: Value = login.and_then(|login| serde_json::from_slice(&login).ok()).unwrap_or_default();

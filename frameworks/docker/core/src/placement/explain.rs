@@ -32,7 +32,7 @@ impl Pool {
         }
         let user = Owner::user(&placement.owner);
         if let Some(why) = self.policies.iter().find_map(|policy| policy.missing_account(user?)) {
-            return Err(Refusal::Unavailable(why));
+            return Err(Refusal::Unsatisfiable(why));
         }
         let pinned = (pins.agent.as_ref())
             .map_or_else(String::new, |(agent, what)| format!("{what} is on {}; ", self.view.hostname(agent)));
@@ -43,14 +43,14 @@ impl Pool {
                 let why = format!(
                     "{pinned}the job policy closes all possible agents to you, such as the partition {partition}"
                 );
-                return Err(Refusal::Unavailable(why));
+                return Err(Refusal::Unsatisfiable(why));
             }
             let swarm =
                 pins.overlay().map(|network| format!("has joined the swarm of overlay network {}", network.name));
             let conditions = Some(placement.conditions.to_string()).filter(|text| !text.is_empty());
             let needs: Vec<_> = swarm.into_iter().chain(conditions.map(|text| format!("meets {text}"))).collect();
             let who = if pinned.is_empty() { "no agent" } else { "no possible agent" };
-            return Err(Refusal::Unavailable(format!("{pinned}{who} {}", needs.join(" and "))));
+            return Err(Refusal::Unsatisfiable(format!("{pinned}{who} {}", needs.join(" and "))));
         }
         let ports = |node: &Node, left: &mut Packing| {
             let ports = self.choose_ports(&node.id, &placement.ports, left.left())?;

@@ -37,7 +37,7 @@ pub(crate) async fn describe_copied(call: Call, request: Request) -> Result<Resp
         return Ok(Json(states).into_response());
     }
     if call.flag(QUICK_PARAMETER) {
-        return Err(Failure::new(StatusCode::NOT_IMPLEMENTED, "the node executor cannot read the volume"));
+        return Err(Failure::not_implemented("the node executor cannot read the volume"));
     }
     let through = open_copy(&call, &container, name).await?;
     let mut states = Vec::new();
@@ -57,6 +57,6 @@ async fn ask_engine(call: &Call, agent: &AgentId, container: &str, path: &str) -
         return Ok(None);
     }
     let state = read_path_state(response.headers());
-    let unknown = || Failure::unavailable(format!("the engine answers {} for {path:?} in the copy", response.status()));
+    let unknown = || Failure::busy(format!("the engine answers {} for {path:?} in the copy", response.status()));
     state.map(Some).ok_or_else(unknown)
 }

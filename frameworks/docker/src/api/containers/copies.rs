@@ -179,7 +179,7 @@ pub(crate) async fn fill_copy(call: Call, request: Request) -> Result<Response, 
     let unpack = async {
         let reply = Reply::read(call.term.engines.send(agent, upload).await?).await;
         through.remove().await;
-        success(reply.map_err(|error| Failure::unavailable(error.to_string()))?).map(drop)
+        success(reply.map_err(|error| Failure::outcome_unknown(error.to_string()))?).map(drop)
     };
     write_as_user(&call, agent, name, Box::pin(unpack)).await
 }

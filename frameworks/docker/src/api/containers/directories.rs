@@ -26,14 +26,14 @@ pub(super) async fn allow_new(
     // The message can repeat other texts of the request. Only an allowed bind mount may be looked for on the agent.
     if move_to_binds(&mut body["HostConfig"], binds, source).is_none() {
         let hint = items(&body["HostConfig"]["Mounts"]).any(|mount| mount["Type"] == "bind").then_some(REMEDY);
-        return Err(Failure::new(failure.status, format!("{failure}{}", hint.unwrap_or_default())));
+        return Err(failure.with_message(format!("{failure}{}", hint.unwrap_or_default())));
     }
     let view = call.term.view();
     let agent = view.hostname(&container.agent);
     let parent = json!({"Type": "bind", "Source": Path::new(source).parent(), "Target": "/parent"});
     let name = temporary::name_for(&container.key.0);
     let Ok(probe) = Temporary::create(call, &container.agent, &name, body, parent).await else {
-        return Err(Failure::new(failure.status, format!("{failure} on agent {agent}{REMEDY}")));
+        return Err(failure.with_message(format!("{failure} on agent {agent}{REMEDY}")));
     };
     probe.remove().await;
     Ok(format!("{source} is a new, empty directory on agent {agent}").into())

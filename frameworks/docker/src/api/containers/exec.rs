@@ -155,7 +155,7 @@ async fn inspect(call: &Call, agent: &AgentId, is_cli: bool) -> Result<Response,
     let details = success(call.term.engines.get(agent, &call.url(&["exec", &call.name, "json"])).await?)?;
     if is_false_success(&details, output, is_cli) {
         let why = "the connection to the command was lost, so its output is incomplete; it may still be running";
-        return Err(Failure::unavailable(why));
+        return Err(Failure::output_lost(why));
     }
     Ok(Json(details).into_response())
 }

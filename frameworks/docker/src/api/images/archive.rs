@@ -52,7 +52,7 @@ pub(in crate::api) fn rewrite(
             let _ = chunks.blocking_send(Err(broken));
         }
     });
-    thread.map_err(|error| Failure::unavailable(format!("the front cannot start a thread: {error}")))?;
+    thread.map_err(|error| Failure::busy(format!("the front cannot start a thread: {error}")))?;
     Ok((Body::from_stream(stream::poll_fn(move |context| received.poll_recv(context))), cause))
 }
 

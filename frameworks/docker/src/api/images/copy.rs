@@ -60,7 +60,7 @@ pub(crate) async fn ensure(call: &Call, image: &Image, agent: &AgentId) -> Resul
     timeout_at(image.asked_at + CREATE_TIMEOUT, copy(call, image, agent)).await.unwrap_or_else(|_| {
         let name = shown_name(call, &image.name);
         let view = call.term.view();
-        Err(Failure::unavailable(format!("image {name} is on its way to agent {}; ask again", view.hostname(agent))))
+        Err(Failure::busy(format!("image {name} is on its way to agent {}; ask again", view.hostname(agent))))
     })
 }
 
@@ -74,7 +74,7 @@ pub(super) async fn copy(call: &Call, image: &Image, agent: &AgentId) -> Result<
         let name = shown_name(call, &image.name);
         let view = call.term.view();
         let message = format!("image {name} cannot be copied to agent {}: {failure}", view.hostname(agent));
-        records::never_not_found(Failure::new(failure.status, message))
+        records::never_not_found(failure.with_message(message))
     })?;
     Ok(if is_current(call, image) { image.name.clone() } else { id_at(call, image, agent) })
 }

@@ -108,7 +108,7 @@ pub(super) async fn locate_after(call: &Call, stored: &str, change: &TagChange) 
             None => away(call, &tag, &after).map_or(Ok(None), Err),
         };
     }
-    Err(Failure::unavailable(format!("image {} keeps changing; try again", shown_name(call, stored))))
+    Err(Failure::busy(format!("image {} keeps changing; try again", shown_name(call, stored))))
 }
 
 async fn ask(call: &Call, stored: &str, record: Option<&Tag>, change: &TagChange) -> Result<Answers, Failure> {
@@ -140,7 +140,7 @@ async fn ask(call: &Call, stored: &str, record: Option<&Tag>, change: &TagChange
         }
     }
     if answers.is_empty() || change.agent().is_some() && !is_found {
-        return Err(failure.unwrap_or_else(|| Failure::unavailable("no Docker engine answers; see `docker info`")));
+        return Err(failure.unwrap_or_else(|| Failure::busy("no Docker engine answers; see `docker info`")));
     }
     answers.sort_by_key(|(rank, _)| *rank);
     Ok(answers.into_iter().map(|(rank, details)| (agents[rank].clone(), details)).collect())
@@ -173,7 +173,7 @@ fn away(call: &Call, tag: &str, record: &Tag) -> Option<Failure> {
     record.image.as_ref().filter(|image| !image.is_in_registry || super::names::is_private(tag))?;
     let view = call.term.view();
     let holder = view.nodes.values().find(|node| record.is_held_by(&node.id))?;
-    Some(Failure::unavailable(format!(
+    Some(Failure::busy(format!(
         "image {} is on agent {}, whose engine does not answer; wait for it, or build or load the image again",
         shown_name(call, tag),
         holder.hostname

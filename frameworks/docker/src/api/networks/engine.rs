@@ -42,7 +42,7 @@ pub(super) fn first_agent(call: &Call) -> Option<AgentId> {
 
 pub(super) fn swarm_manager(call: &Call) -> Result<AgentId, Failure> {
     call.term.view().swarm_manager().map(|node| node.id.clone()).ok_or_else(|| {
-        Failure::unavailable(
+        Failure::unsatisfiable(
             "an overlay network needs an agent whose engine is a Swarm manager, and none is available; the operator \
              joins the engines with `docker swarm init` and `docker swarm join`",
         )

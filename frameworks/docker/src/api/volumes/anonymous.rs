@@ -61,9 +61,7 @@ pub(super) async fn find(call: &Call) -> Result<Option<(AgentId, Value)>, Failur
     let unanswered = call.term.unanswered(&replies);
     let mut found = replies.into_iter().filter_map(|(agent, reply)| Some((agent, reply.ok()?.body)));
     match (found.find(|(_, details)| records::is_own(call, details)), unanswered.first()) {
-        (None, Some(why)) => {
-            Err(Failure::unavailable(format!("cannot tell whether volume {} exists: {why}", call.name)))
-        }
+        (None, Some(why)) => Err(Failure::busy(format!("cannot tell whether volume {} exists: {why}", call.name))),
         (found, _) => Ok(found),
     }
 }
