@@ -210,6 +210,9 @@ async fn open(address: &ApiAddress) -> io::Result<Stream> {
         Stream::Right(secure) => secure.0.get_ref().0,
     };
     setsockopt(tcp, sockopt::KeepAlive, &true)?;
+    #[cfg(target_os = "macos")]
+    setsockopt(tcp, sockopt::TcpKeepAlive, &KEEPALIVE_SECONDS)?;
+    #[cfg(not(target_os = "macos"))]
     setsockopt(tcp, sockopt::TcpKeepIdle, &KEEPALIVE_SECONDS)?;
     setsockopt(tcp, sockopt::TcpKeepInterval, &KEEPALIVE_SECONDS)?;
     Ok(stream)

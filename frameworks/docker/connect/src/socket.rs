@@ -2,7 +2,6 @@
 
 use super::{copies::Copies, exec_warnings::ExecWarnings, front::Front, proxy};
 use anyhow::{Context, Result};
-use nix::sys::stat::{Mode, fchmod};
 use proffer_client::discovery::Instances;
 use std::{
     fs, io,
@@ -19,7 +18,7 @@ use tokio::{
 };
 
 /// The longest path of a Unix socket, in bytes.
-const PATH_BYTES_MAX: usize = 107;
+const PATH_BYTES_MAX: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 const BACKLOG: u32 = 1024;
 /// Before the next try when a connection could not be accepted, such as for want of descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -82,10 +81,24 @@ async fn listen(path: &Path) -> Result<UnixListener> {
         fs::remove_file(path)?;
     }
     let socket = UnixSocket::new_stream()?;
-    // The file takes its mode from the socket, so other users cannot connect at any moment.
-    fchmod(&socket, Mode::S_IRUSR | Mode::S_IWUSR)?;
-    socket.bind(path)?;
+    bind_privately(&socket, path)?;
     Ok(socket.listen(BACKLOG)?)
+}
+
+/// The file takes its mode from the socket, so other users cannot connect at any moment.
+#[cfg(target_os = "linux")]
+fn bind_privately(socket: &UnixSocket, path: &Path) -> io::Result<()> {
+    use nix::sys::stat::{Mode, fchmod};
+    fchmod(socket, Mode::S_IRUSR | Mode::S_IWUSR)?;
+    socket.bind(path)
+}
+
+/// Other systems refuse to set the mode of a socket. Nobody can connect meanwhile, because it does not listen yet.
+#[cfg(not(target_os = "linux"))]
+fn bind_privately(socket: &UnixSocket, path: &Path) -> io::Result<()> {
+    use std::os::unix::fs::PermissionsExt;
+    socket.bind(path)?;
+    fs::set_permissions(path, fs::Permissions::from_mode(0o600))
 }
 
 async fn serve(listener: UnixListener, front: Instances, copies: Copies) {

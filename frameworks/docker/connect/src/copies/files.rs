@@ -16,6 +16,9 @@ const FILES_MAX: usize = 100_000;
 /// Ignored files up to this size, such as `.env`, are sent even if the others do not fit.
 const SMALL_BYTES_MAX: u64 = 64 << 10;
 const NANOSECONDS: i128 = 1_000_000_000;
+/// `S_IFMT` and `S_IFDIR`. The C library's constants have the same values on Linux and macOS, but different types.
+const FILE_TYPE_BITS: u32 = 0o170_000;
+const DIRECTORY_TYPE: u32 = 0o040_000;
 
 /// Tools on both sides would change these all the time.
 const NEVER_SENT: [&str; 2] = [".git", copies::PYTHON_CACHE];
@@ -49,7 +52,7 @@ impl LocalState {
     }
 
     pub(super) const fn is_directory(&self) -> bool {
-        self.mode & nix::libc::S_IFMT == nix::libc::S_IFDIR
+        self.mode & FILE_TYPE_BITS == DIRECTORY_TYPE
     }
 
     /// Whether `docker cp` has made one from the other. It drops the fraction of a second.
