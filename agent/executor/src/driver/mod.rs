@@ -11,7 +11,7 @@ mod termination_report;
 use crate::{
     event::Event,
     options::{Error, Options},
-    process::keep_mounted,
+    process::Remounter,
 };
 use executor_core::{Adoption, Effect, Executor, Input};
 use futures::future::LocalBoxFuture;
@@ -41,6 +41,7 @@ struct Driver {
     core: Executor,
     runtimes: Runtimes,
     oom_watch: OomWatch,
+    remounter: Remounter,
     calls: Option<mpsc::Sender<ExecutorCall>>,
     abandoned: bool,
     start: Instant,
@@ -63,6 +64,7 @@ async fn run_until_shutdown(options: Options) -> Result<(), Error> {
         core: Executor::new(options.identity.clone(), now(start)),
         runtimes: Runtimes::new(&options, events.clone()),
         oom_watch: OomWatch::new(&options),
+        remounter: Remounter::default(),
         calls: None,
         abandoned: false,
         start,
@@ -149,7 +151,7 @@ impl Driver {
                 | Input::Adopted { task, adoption: Adoption::Running { container, .. } } = &input
                     && let Some(launch) = self.core.launch_of(task)
                 {
-                    keep_mounted(container.pid, launch);
+                    self.remounter.keep_mounted(container.pid, launch);
                 }
                 Some(input)
             }
@@ -172,7 +174,10 @@ impl Driver {
                 self.core.launch_of(&task).into_iter().for_each(|launch| self.runtimes.control(launch, &action));
             }
             Effect::Probe(launch, container) => self.runtimes.probe(launch, container),
-            Effect::Release(task) => self.runtimes.release(&task),
+            Effect::Release(task) => {
+                self.remounter.release(&task);
+                self.runtimes.release(&task);
+            }
             Effect::Exit => {}
         }
     }

@@ -7,12 +7,13 @@ pub(crate) mod launcher;
 mod login;
 pub(crate) mod mounts;
 pub(crate) mod owners;
+mod path_watch;
 mod remount;
 pub(crate) mod spec;
 
 pub(crate) use adoption::adopt;
 pub(crate) use client::Client;
-pub(crate) use remount::keep_mounted;
+pub(crate) use remount::Remounter;
 pub(crate) use spec::spec;
 
 use crate::host::{rlimits::UnknownLimit, users};
