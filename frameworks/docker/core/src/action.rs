@@ -1,4 +1,4 @@
-//! What the front does.
+//! The actions of the front's core, and its answers to commands.
 
 use crate::{Container, Key, Network, RequestId, Volume};
 use proto_types::{
@@ -9,7 +9,7 @@ use std::{sync::Arc, time::Duration};
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
     Accept(Acceptance),
-    /// Refuse offers for so long.
+    /// Decline these offers, and get no such offers for this time.
     Decline(Vec<OfferId>, Duration),
     Kill(TaskId),
     Acknowledge(Box<TaskStatus>),
@@ -18,21 +18,24 @@ pub enum Action {
     SetDemands(Vec<Demand>),
     /// Ask what became of these tasks, or of all tasks if the list is empty.
     Reconcile(Vec<Query>),
-    /// Stop the container with this id at the agent's engine. The core repeats this until it sees the result.
+    /// Stop the container with this id at the agent's engine. The core repeats the action until it sees the result.
     StopContainer(AgentId, String),
-    /// Start it there, once.
+    /// Start the container with this id at the agent's engine. The core does not repeat the action.
     StartContainer(AgentId, String),
-    /// The same for a removal, with `force` and with its anonymous volumes.
+    /// Remove the container with `force`, and its anonymous volumes too. The core repeats the action until it sees the
+    /// result.
     RemoveContainer(AgentId, String),
-    /// The same for a container of a gone agent. Its anonymous volumes stay, because nobody has asked to remove them.
+    /// Remove a container that a gone agent has left in this engine. Its anonymous volumes stay, because nobody has
+    /// asked to remove them.
     RemoveLostContainer(AgentId, String),
-    /// Tell the node executor whether this container was stopped against its owner's will. The core repeats this too.
+    /// Tell the node executor whether this container was stopped against its owner's will. The core repeats the action
+    /// until it sees the result.
     CorrectInterruption {
         agent: AgentId,
         key: Key,
         is_interrupted: bool,
     },
-    /// Log this, and record it in the history.
+    /// Log the event, and record it in the history.
     Record(Box<Event>),
     Reply(RequestId, Result<Answer, Refusal>),
 }
@@ -41,7 +44,8 @@ pub enum Action {
 pub enum Answer {
     Done,
     Placed(Box<Placed>),
-    /// These replace the fields of [`Placed`]. A node executor before 0.5 tells no GPUs.
+    /// The container with its assigned GPUs, and its new labels. Both replace the fields of [`Placed`]. A node executor
+    /// before 0.5 reports no GPUs.
     Assigned {
         container: Arc<Container>,
         labels: Labels,
@@ -53,30 +57,30 @@ pub enum Answer {
 /// Where a new container goes, and what its agent's engine needs for it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Placed {
-    /// It has the key, the name, the agent, and one port for each request, in their order.
+    /// The container's record. It has one port for each [`crate::PortRequest`], in the same order.
     pub container: Arc<Container>,
-    /// These must overwrite the labels of the body. The container's record can be rebuilt from them.
+    /// Labels that must overwrite those in the client's request. The container's record can be rebuilt from them.
     pub labels: Labels,
-    /// The networks by the references of the placement.
+    /// Each reference in [`crate::Placement::networks`], with its network.
     pub networks: Vec<(String, Arc<Network>)>,
     pub volumes: Vec<Arc<Volume>>,
-    /// The containers by the references in [`crate::Placement::beside`].
+    /// Each reference in [`crate::Placement::beside`], with its container.
     pub beside: Vec<(String, Arc<Container>)>,
 }
 
-/// Why nothing was done. The text is the message for the client.
+/// Why the core has refused a command. The text is the message for the client.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     #[error("{0}")]
     Invalid(String),
-    /// [`crate::Command::Place`] never gives this, because Docker's clients would pull the image.
+    /// [`crate::Command::Place`] never gets this refusal, because Docker's clients would take it for a missing image.
     #[error("{0}")]
     NotFound(String),
     #[error("{0}")]
     Conflict(String),
     #[error("Bind for 0.0.0.0:{0} failed: port is already allocated")]
     PortTaken(u16),
-    /// `agent` is set if the container can run on no other.
+    /// No agent has enough free resources. `agent` is set if the container can only run on that one.
     #[error("{message}")]
     NoRoom { message: String, agent: Option<AgentId> },
     /// The master, an agent or an engine is away or slow. A retry can help.
@@ -128,7 +132,7 @@ impl durable_core::Action for Action {
             | Self::CorrectInterruption { .. }
             | Self::Record(_)
             | Self::Reply(..) => true,
-            // A demand must not be withdrawn before the launch that uses its room.
+            // A demand must stay until the launch that uses its resources has been sent.
             Self::SetDemands(_) => true,
             // A new leader reconciles every claim, so an update need not be stored.
             Self::Acknowledge(_) => false,

@@ -1,17 +1,17 @@
-//! What the front reacts to.
+//! The inputs of the front's core.
 
 use crate::{Amounts, Conditions, Key, NodeReport, PortRequest, Tag};
 use proto_types::{AgentId, AgentInfo, Labels, SchedulerEvent};
 use serde_json::Value;
 use std::{collections::BTreeSet, sync::Arc};
 
-/// Names a request until it is answered.
+/// Identifies a request until it is answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId(pub u64);
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Input {
-    /// It gets exactly one [`crate::Action::Reply`], within a limited time.
+    /// The core sends exactly one [`crate::Action::Reply`] for each command, within a limited time.
     Command {
         request: RequestId,
         command: Command,
@@ -22,7 +22,7 @@ pub enum Input {
         agent: AgentId,
         report: NodeReport,
     },
-    /// The agents that the master lists as connected. The first request waits for the engines of those too.
+    /// The agents that the master lists as connected. The first request also waits for these agents' engines.
     Agents(Vec<(AgentId, AgentInfo)>),
     /// An operator has marked the agent as gone, or the master no longer knows it.
     AgentGone(AgentId),
@@ -31,14 +31,14 @@ pub enum Input {
     Tick,
 }
 
-/// A command with a [`Key`] or a network's id does not check the owner: the lookups of [`crate::View`] do that. The
-/// answer is [`crate::Answer::Done`] unless a command names another.
+/// A request to the core. The answer is [`crate::Answer::Done`], unless a command names another one. The core does not
+/// check who owns a [`Key`] or a network's id, because the lookups of [`crate::View`] have done that.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Command {
     /// Starts the node executors, and waits for their engines. Only needed while [`crate::View::engines`] is empty.
     ConnectEngines,
-    /// Reserves the name, chooses the agent and launches the claim. The answer is [`crate::Answer::Placed`]. It does
-    /// not wait for the claim, so the engine can work meanwhile. `Created` or `Abandon` must follow.
+    /// Reserves the name, chooses the agent and launches the claim. The answer is [`crate::Answer::Placed`]. The core
+    /// answers before the claim runs, so that the engine can work meanwhile. `Created` or `Abandon` must follow.
     Place(Box<Placement>),
     /// Waits until the agent has assigned GPUs to a placed container. The answer is [`crate::Answer::Assigned`].
     AwaitGpus(Key),
@@ -49,15 +49,16 @@ pub enum Command {
     },
     /// The container was placed, but not created. Frees its name and its claim.
     Abandon(Key),
-    /// Comes before the engine's `start`, `restart` or `build`. Waits until the container has a claim on its agent.
+    /// Waits until the container has a claim on its agent. Send this before the engine's `start`, `restart` or `build`.
     Start(Key),
-    /// The engine did not start the container. Frees its ports and its claim, unless it runs.
+    /// The engine did not start the container. The core frees its ports and its claim, unless the container is running.
     StartFailed(Key),
-    /// Its owner stops a container that a drain has stopped, so it does not start again by itself.
+    /// The owner has stopped a container that a drain had already stopped. The container no longer starts again by
+    /// itself.
     StayStopped(Key),
     /// The engine has removed the container, or does not know it.
     Removed(Key),
-    /// Comes before the engine's `rename`. If that fails, rename the container back.
+    /// Send this before the engine's `rename`. If the engine refuses, send it again with the old name.
     Rename {
         key: Key,
         name: String,
@@ -80,7 +81,7 @@ pub enum Command {
         engine_id: String,
         agent: AgentId,
     },
-    /// Comes before the engine's `connect`. Pins a local network to the container's agent. The answer is
+    /// Pins a local network to the container's agent. Send this before the engine's `connect`. The answer is
     /// [`crate::Answer::Network`].
     ConnectNetwork {
         id: String,
@@ -90,7 +91,8 @@ pub enum Command {
         id: String,
         key: Key,
     },
-    /// Forgets the network with this pool id. Comes after the engine's removal, which refuses a network in use.
+    /// Forgets the network with this pool id. Send this after the engine has removed the network, because the engine
+    /// refuses to remove one that is in use.
     RemoveNetwork(String),
     /// The answer is [`crate::Answer::Volume`], with the existing volume if the owner has one of that name. An empty
     /// name is replaced by a random one. `agent/name` chooses the agent.
@@ -100,9 +102,11 @@ pub enum Command {
         is_shared: bool,
         body: Value,
     },
-    /// Forgets the volume with this name. Comes after the engine's removal, which refuses a volume in use.
+    /// Forgets the volume with this name. Send this after the engine has removed the volume, because the engine refuses
+    /// to remove one that is in use.
     RemoveVolume(String),
-    /// Stores what a tag means. It is a conflict if the record is no longer `before`: ask the engines again.
+    /// Stores which image a tag names. If the stored record is no longer `before`, the core refuses with a conflict,
+    /// and the caller must ask the engines again.
     SetTag {
         name: String,
         before: Option<Arc<Tag>>,
@@ -110,15 +114,15 @@ pub enum Command {
     },
 }
 
-/// What decides where a new container goes.
+/// The parts of a new container that decide on which agent it runs.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Placement {
     pub owner: String,
-    /// Without one, the container gets a random name.
+    /// If the client gives no name, the container gets a random one.
     pub name: Option<String>,
     /// The image as the client named it, for lists.
     pub image: String,
-    /// The agents that have the image. That breaks ties.
+    /// The agents that have the image. They are preferred among otherwise equal agents.
     pub image_on: BTreeSet<AgentId>,
     /// The command as one line, for lists.
     pub command: String,
@@ -135,10 +139,11 @@ pub struct Placement {
     /// References to the owner's containers that must be on the same agent, as for `--volumes-from` or `--link`.
     pub beside: Vec<String>,
     pub ports: Vec<PortRequest>,
-    /// The caller's own agent, if the caller is a container. For a build: the agent with the cache.
+    /// The preferred agent. For a request from a container, this is that container's agent. For a build, it is the
+    /// agent with the build cache.
     pub near: Option<AgentId>,
     pub auto_remove: bool,
     pub has_restart_policy: bool,
-    /// Whether it only claims room for a build. No container is created, and `Abandon` ends it.
+    /// Whether the placement only claims resources for a build. No container is created, and `Abandon` ends the claim.
     pub is_build: bool,
 }

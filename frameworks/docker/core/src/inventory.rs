@@ -26,13 +26,13 @@ pub struct FoundVolume {
 impl Pool {
     pub(crate) fn on_inventory(&mut self, agent: &AgentId, mut inventory: Inventory) {
         let hostname = self.view.hostname(agent).to_ascii_lowercase();
-        inventory.volumes.retain(|found| !self.discarded.contains(&(hostname.clone(), found.name.clone())));
+        inventory.volumes.retain(|found| !self.discarded_volumes.contains(&(hostname.clone(), found.name.clone())));
         inventory.volumes.retain(|found| !self.adopt_volume(agent, found));
         // The master is only asked about agents that the pool knows.
         for (_, former) in &inventory.foreign_containers {
             self.add_node(former);
         }
-        self.leftovers.insert(agent.clone(), inventory);
+        self.foreign_objects.insert(agent.clone(), inventory);
         for former in self.view.gone.clone() {
             self.remove_lost_containers(&former);
             self.move_lost_volumes(&former);
@@ -42,8 +42,11 @@ impl Pool {
     /// A lost volume that its owner has removed must not return with its machine.
     pub(crate) fn set_discarded(&mut self, agent: &AgentId, name: &str, is_discarded: bool) {
         let place = (self.view.hostname(agent).to_ascii_lowercase(), name.to_owned());
-        let has_changed =
-            if is_discarded { self.discarded.insert(place.clone()) } else { self.discarded.remove(&place) };
+        let has_changed = if is_discarded {
+            self.discarded_volumes.insert(place.clone())
+        } else {
+            self.discarded_volumes.remove(&place)
+        };
         if has_changed {
             self.unsaved.now(Object::Discarded(place));
         }
@@ -70,8 +73,8 @@ impl Pool {
 
     /// They would run unseen and without a claim, and keep their names and ports.
     pub(crate) fn remove_lost_containers(&mut self, former: &AgentId) {
-        for (agent, leftovers) in &mut self.leftovers {
-            for (id, _) in leftovers.foreign_containers.extract_if(.., |(_, of)| of == former) {
+        for (agent, inventory) in &mut self.foreign_objects {
+            for (id, _) in inventory.foreign_containers.extract_if(.., |(_, of)| of == former) {
                 self.outbox.push(Action::RemoveLostContainer(agent.clone(), id));
             }
         }
@@ -80,13 +83,14 @@ impl Pool {
     /// Only the same machine gets a volume. Another one may have outdated data under that name.
     pub(crate) fn move_lost_volumes(&mut self, former: &AgentId) {
         let view = &self.view;
-        let successors = self.leftovers.iter().filter(|(agent, _)| {
+        let successors = self.foreign_objects.iter().filter(|(agent, _)| {
             !view.gone.contains(*agent) && view.hostname(agent).eq_ignore_ascii_case(view.hostname(former))
         });
         let mut moved = Vec::new();
-        for (agent, leftovers) in successors {
+        for (agent, inventory) in successors {
             let recorded = |found: &FoundVolume| view.volume(&found.owner, &found.name).ok();
-            let lost = leftovers.volumes.iter().filter_map(recorded).filter(|one| one.agent.as_ref() == Some(former));
+            let lost =
+                inventory.volumes.iter().filter_map(recorded).filter(|volume| volume.agent.as_ref() == Some(former));
             moved.extend(lost.map(|volume| Volume { agent: Some(agent.clone()), ..Volume::clone(volume) }));
         }
         for volume in moved {

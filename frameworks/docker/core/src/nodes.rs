@@ -290,12 +290,12 @@ impl Pool {
 
     /// If the agent returns after all under the same id, its containers are found by their labels.
     fn lose_containers(&mut self, agent: &AgentId) {
-        self.leftovers.remove(agent);
+        self.foreign_objects.remove(agent);
         self.remove_lost_containers(agent);
         for key in self.containers.on_agent(agent) {
             let Ok(container) = self.container(&key) else { continue };
             let summary = format!("container {} is lost with agent {}", container.name, self.view.hostname(agent));
-            self.record("container_lost", &container, summary);
+            self.record_event("container_lost", &container, summary);
             self.forget(&key);
         }
         let pinned = self.view.networks.values().filter(|network| network.agent.as_ref() == Some(agent));

@@ -1,4 +1,4 @@
-//! The state, and the order in which an input is handled.
+//! The core's state, and the order of the steps that handle an input.
 
 use crate::{
     Action, Answer, Config, Container, Event, Input, Inventory, Refusal, RequestId, View,
@@ -17,10 +17,10 @@ use std::{
     time::Duration,
 };
 
-/// For so long a refusal for lack of room is shown as a problem.
+/// How long a refusal for lack of resources is shown as a problem.
 const REFUSAL_SHOWN_FOR: Duration = Duration::from_secs(60);
 
-/// Everything that the front knows.
+/// The whole state of the front.
 #[derive(Debug)]
 pub struct Pool {
     pub(crate) config: Config,
@@ -31,10 +31,11 @@ pub struct Pool {
     pub(crate) containers: Containers,
     pub(crate) claims: Claims,
     pub(crate) executors: Executors,
-    /// What each agent's engine holds of other agents.
-    pub(crate) leftovers: BTreeMap<AgentId, Inventory>,
-    /// The hostname and name of each volume that was removed while it was lost.
-    pub(crate) discarded: BTreeSet<(String, String)>,
+    /// For each agent, the containers and volumes in its engine that belong to other agents.
+    pub(crate) foreign_objects: BTreeMap<AgentId, Inventory>,
+    /// The hostname and name of each volume that its owner removed while its agent was gone. Such a volume must not
+    /// return with its machine.
+    pub(crate) discarded_volumes: BTreeSet<(String, String)>,
     pub(crate) queue: Queue,
     pub(crate) offers: Offers,
     pub(crate) demands: Demands,
@@ -107,8 +108,8 @@ impl Pool {
             containers: Containers::default(),
             claims: Claims::default(),
             executors: Executors::default(),
-            leftovers: BTreeMap::new(),
-            discarded: BTreeSet::new(),
+            foreign_objects: BTreeMap::new(),
+            discarded_volumes: BTreeSet::new(),
             queue: Queue::default(),
             offers: Offers::default(),
             demands: Demands::default(),
@@ -127,7 +128,11 @@ impl Pool {
             SchedulerEvent::Disconnected { .. } => self.view.subscribed = false,
             SchedulerEvent::DemandsUnsupported => self.demands.are_unsupported = true,
             SchedulerEvent::OfferDetails(details) => self.offers.on_details(details),
-            SchedulerEvent::Offers(offers) => offers.iter().for_each(|offer| self.on_offer(offer)),
+            SchedulerEvent::Offers(offers) => {
+                for offer in offers.iter() {
+                    self.on_offer(offer);
+                }
+            }
             SchedulerEvent::Rescinded(offers) => self.on_rescinded(&offers),
             SchedulerEvent::Update(status) => self.on_update(status),
             SchedulerEvent::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
@@ -163,7 +168,7 @@ impl Pool {
         self.check_queue();
         self.containers.expire_removed(self.now.monotonic);
         let shown_from = self.now.wall.0.saturating_sub(REFUSAL_SHOWN_FOR.as_secs() * 1000);
-        self.view.refused.take_if(|(at, _)| at.0 < shown_from);
+        self.view.last_refusal.take_if(|(at, _)| at.0 < shown_from);
         self.unsaved.is_due = true;
     }
 
@@ -171,11 +176,11 @@ impl Pool {
         self.outbox.push(Action::Reply(request, answer));
     }
 
-    pub(crate) fn record(&mut self, kind: &'static str, container: &Container, summary: String) {
-        self.record_for(kind, (&container.name, &container.owner), Some(&container.agent), summary);
+    pub(crate) fn record_event(&mut self, kind: &'static str, container: &Container, summary: String) {
+        self.record_event_for(kind, (&container.name, &container.owner), Some(&container.agent), summary);
     }
 
-    pub(crate) fn record_for(
+    pub(crate) fn record_event_for(
         &mut self,
         kind: &'static str,
         (name, owner): (&str, &str),

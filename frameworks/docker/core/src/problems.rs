@@ -31,7 +31,7 @@ impl View {
             ),
             remedy: "proffer top".to_owned(),
         });
-        let refused = self.refused.as_ref().map(|(at, why)| Problem {
+        let refused = self.last_refusal.as_ref().map(|(at, why)| Problem {
             kind: ProblemKind::ContainerWaiting,
             severity: Severity::Warning,
             since: *at,
@@ -44,7 +44,7 @@ impl View {
     }
 
     fn problem_of(&self, node: &Node) -> Option<Problem> {
-        let trouble = node.trouble()?;
+        let why = node.why_unavailable()?;
         let name = &node.hostname;
         let own = self.containers.values().filter(|found| found.agent == node.id).take(node.containers);
         let running = own.filter(|found| found.state.runs()).count();
@@ -66,7 +66,7 @@ impl View {
             since: node.since,
             subjects: vec![Subject::agent(&node.id, name)],
             title,
-            reason: format!("Requests fail because {trouble}. It had {}.", count(running as u64, "running container")),
+            reason: format!("Requests fail because {why}. It had {}.", count(running as u64, "running container")),
             remedy: "proffer agents".to_owned(),
         })
     }

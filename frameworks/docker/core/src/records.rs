@@ -17,9 +17,9 @@ pub struct Key(pub String);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Container {
     pub key: Key,
-    /// The engine's id. It is empty while the container is being created. Lookups never return such a container.
+    /// The engine's id. It is empty while the container is being created, and lookups skip the container until then.
     pub id: String,
-    /// Without a slash.
+    /// The name without the engine's leading slash.
     pub name: String,
     pub owner: String,
     #[serde(with = "text")]
@@ -32,7 +32,7 @@ pub struct Container {
     /// The client's labels.
     pub labels: Labels,
     pub amounts: Amounts,
-    /// The GPUs that its claims must get. Containers of releases before 0.5 have none.
+    /// The GPUs that each claim of the container must get. The list is empty for containers of releases before 0.5.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gpus: Vec<String>,
     pub ports: Vec<Port>,
@@ -41,14 +41,15 @@ pub struct Container {
     pub volumes: BTreeSet<String>,
     pub auto_remove: bool,
     pub has_restart_policy: bool,
-    /// Whether a drain has stopped it despite its restart policy. It starts again when its agent has room.
+    /// Whether a drain has stopped the container despite its restart policy. The container starts again when its agent
+    /// has enough free resources.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub resumes: bool,
-    /// Whether `resumes` is from a backup. Its machine's next report replaces it.
+    /// Whether `resumes` was read from a backup, and may be outdated. The agent's next report corrects it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_restored: bool,
     pub claim: Option<Claim>,
-    /// The claim of another container, whose room it gets for its first claim.
+    /// The claim of the container that this one replaces. This container's first claim takes over its resources.
     #[serde(default, with = "optional_text", skip_serializing_if = "Option::is_none")]
     pub replaces: Option<TaskId>,
     /// Whether a start was allowed, and its result is not known yet.
@@ -76,17 +77,18 @@ pub struct Claim {
     #[serde(with = "text")]
     pub task: TaskId,
     pub state: ClaimState,
-    /// Whether another container held one of its ports at the launch. Such a claim is replaced at the start.
+    /// Whether another container held one of the ports when the claim was launched. Such a claim is replaced when its
+    /// container starts.
     pub lacks_ports: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ClaimState {
-    /// The node executor has not confirmed it yet.
+    /// The node executor has not confirmed the claim yet.
     Launched,
     Held,
-    /// It is being killed.
+    /// The claim is being killed.
     Ending,
 }
 
@@ -104,9 +106,10 @@ pub enum Protocol {
 pub struct PortRequest {
     pub container_port: u16,
     pub protocol: Protocol,
-    /// The client's `HostIp`. The core only keeps it.
+    /// The client's `HostIp`. The core stores it for the listener that publishes the port.
     pub host_ip: String,
-    /// The numbers to choose from, usually one. Without them, the number comes from the agent's offer.
+    /// The host ports to choose from, usually only one. If the client names none, the port comes from the agent's
+    /// offer.
     pub host_ports: Option<RangeInclusive<u16>>,
 }
 
@@ -123,26 +126,27 @@ pub struct Port {
 pub struct Network {
     /// The pool's id: 64 hexadecimal digits.
     pub id: String,
-    /// Unique in the pool.
+    /// The name is unique in the pool.
     pub name: String,
     pub owner: String,
     pub created_ms: u64,
     pub is_overlay: bool,
     /// The body of the client's request.
     pub body: Value,
-    /// The agent of a local network, from its first container on.
+    /// The agent to which a local network is pinned. Its first container sets it.
     #[serde(with = "optional_text")]
     pub agent: Option<AgentId>,
     /// The engine's id, once an engine has created the network.
     pub engine_id: Option<String>,
-    /// The agent of that engine. A local network may be created before its first container, and then moves to it.
+    /// The agent whose engine has created the network. A local network can be created before it has a container, and
+    /// then moves to the agent of its first one.
     #[serde(default, with = "optional_text")]
     pub created_on: Option<AgentId>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {
-    /// Unique in the pool.
+    /// The name is unique in the pool.
     pub name: String,
     pub owner: String,
     pub created_ms: u64,
@@ -150,10 +154,11 @@ pub struct Volume {
     pub is_shared: bool,
     /// The body of the client's request, or only the name if a container has named the volume first.
     pub body: Value,
-    /// The agent of a volume that is not shared, from its first container on.
+    /// The agent to which a local volume is pinned. Its first container sets it, unless the client has chosen the
+    /// agent.
     #[serde(with = "optional_text")]
     pub agent: Option<AgentId>,
-    /// The ids of the agents that a read-only copy has left. Their engines still have it.
+    /// The ids of the agents from which a read-only copy has moved away. Their engines still have the volume.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub earlier_agents: BTreeSet<String>,
 }
@@ -163,7 +168,8 @@ impl Volume {
         self.body["Labels"][labels::COPY_READ_ONLY].is_string()
     }
 
-    /// Whether it stands for a bind mount that containers may have written to. An engine never prunes those.
+    /// Whether the volume is the copy of a bind mount that containers may have written to. Such a copy is never pruned,
+    /// because an engine never prunes a bind mount.
     #[must_use]
     pub fn is_writable_copy(&self) -> bool {
         copies::kind_of(&self.name).is_some() && !self.is_read_only_copy()
@@ -188,7 +194,7 @@ impl ContainerState {
     const ALL: [Self; 7] =
         [Self::Created, Self::Running, Self::Paused, Self::Restarting, Self::Removing, Self::Exited, Self::Dead];
 
-    /// Reads the engine's word. An unknown one counts as `dead`.
+    /// Parses the engine's name of a state. An unknown name counts as `dead`.
     #[must_use]
     pub fn of(word: &str) -> Self {
         Self::ALL.into_iter().find(|state| state.name() == word).unwrap_or(Self::Dead)

@@ -98,7 +98,7 @@ impl Pool {
             ("containers", _) => containers.push(from_slice(bytes)?),
             ("networks", _) => drop(self.put_network(from_slice::<Network>(bytes)?)),
             ("volumes", _) => drop(self.put_volume(from_slice::<Volume>(bytes)?)),
-            ("discarded", _) => drop(self.discarded.insert(from_slice(bytes)?)),
+            ("discarded", _) => drop(self.discarded_volumes.insert(from_slice(bytes)?)),
             ("tags", name) => drop(self.view.tags.insert(name.to_owned(), Arc::new(from_slice(bytes)?))),
             ("nodes", agent) => {
                 let StoredNode { hostname, joined_ms } = from_slice(bytes)?;
@@ -132,7 +132,7 @@ impl Pool {
                 Object::Network(id) => (format!("networks/{id}"), view.networks.get(&id).map(to_json)),
                 Object::Volume(name) => (format!("volumes/{name}"), view.volumes.get(&name).map(to_json)),
                 Object::Discarded(place) => {
-                    (format!("discarded/{}/{}", place.0, place.1), self.discarded.get(&place).map(to_json))
+                    (format!("discarded/{}/{}", place.0, place.1), self.discarded_volumes.get(&place).map(to_json))
                 }
                 Object::Tag(name) => (format!("tags/{name}"), view.tags.get(&name).map(to_json)),
                 Object::Node(agent) => {

@@ -1,18 +1,19 @@
-//! What readers see, and how references are resolved. A lookup with an owner only finds what that user owns.
+//! The read model of the front, and the lookups by name or id. A lookup that takes an owner only finds that user's
+//! objects.
 
 use crate::{Conditions, Container, Engine, Image, Key, Network, Refusal, Tag, Volume, protocol::API_VERSION_MAX};
 use imbl::{OrdMap, OrdSet};
 use proto_types::{AgentId, AgentInfo, FrameworkId, time::Wall};
 use std::sync::Arc;
 
-/// A copy costs nothing.
+/// The state that readers see. Cloning it is cheap.
 #[derive(Debug, Clone, Default)]
 pub struct View {
     pub framework: Option<FrameworkId>,
     pub subscribed: bool,
     /// The agents on which a node executor was started.
     pub nodes: OrdMap<AgentId, Arc<Node>>,
-    /// Those of them that will not return. It is not stored, because the master knows it.
+    /// The agents in `nodes` that will not return. This set is not stored, because the master knows it.
     pub gone: OrdSet<AgentId>,
     /// All owners' containers, including those that are being created.
     pub containers: OrdMap<Key, Arc<Container>>,
@@ -22,22 +23,26 @@ pub struct View {
     pub volumes: OrdMap<String, Arc<Volume>>,
     /// The tags of images, by the names that engines store.
     pub tags: OrdMap<String, Arc<Tag>>,
-    /// The containers whose published ports are in use. It only changes when they do.
+    /// The containers whose published ports are in use. The map only changes when such ports open or close.
     pub published: OrdMap<Key, Arc<Container>>,
     /// The number of requests that wait for room.
     pub waiting: usize,
     pub(crate) pool: String,
-    pub(crate) ids: OrdMap<String, Key>,
-    /// A name has several containers only after a lost agent has returned, or a backup was restored.
+    /// The containers by the ids that their engines gave them.
+    pub(crate) keys_by_id: OrdMap<String, Key>,
+    /// The containers by name. A name only has several after a lost agent has returned, or a backup was restored.
     pub(crate) names: OrdSet<(String, Key)>,
+    /// The pool's id of each network, by its name.
     pub(crate) network_names: OrdMap<String, String>,
     /// The containers by the ids of their networks.
     pub(crate) network_users: OrdSet<(String, Key)>,
+    /// The containers by the names of their volumes.
     pub(crate) volume_users: OrdSet<(String, Key)>,
     /// The containers that run without a claim, and since when.
     pub(crate) unclaimed: OrdMap<Key, Wall>,
-    /// The latest refusal for lack of room, until a container is placed or some time has passed.
-    pub(crate) refused: Option<(Wall, String)>,
+    /// The time and reason of the latest refusal for lack of resources. It is cleared when a container is placed, or
+    /// after a minute.
+    pub(crate) last_refusal: Option<(Wall, String)>,
 }
 
 /// An agent as a member of the pool.
@@ -45,7 +50,7 @@ pub struct View {
 pub struct Node {
     pub id: AgentId,
     pub hostname: String,
-    /// Its description. After a restart of the front, it is empty until the agent is offered.
+    /// The agent's description. After a restart of the front, it is empty until the agent is offered.
     pub info: Arc<AgentInfo>,
     pub joined: Wall,
     pub state: NodeState,
@@ -61,10 +66,10 @@ pub struct Node {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NodeState {
     Ready,
-    /// It has no tunnel. The text is the reason, if one is known.
+    /// The agent has no tunnel to the front. The text is the reason, if one is known.
     Away(String),
     EngineDown(String),
-    /// Its engine only speaks later versions of the API than the front.
+    /// The agent's engine only supports later versions of the API than the front does.
     LeftOut(String),
 }
 
@@ -74,9 +79,9 @@ impl Node {
         self.state == NodeState::Ready
     }
 
-    /// Why it cannot serve requests, as a sentence without a full stop.
+    /// Why the agent cannot serve requests, as a sentence without a full stop.
     #[must_use]
-    pub fn trouble(&self) -> Option<String> {
+    pub fn why_unavailable(&self) -> Option<String> {
         let name = &self.hostname;
         match &self.state {
             NodeState::Ready => None,
@@ -92,12 +97,12 @@ impl Node {
         matches!(self.state, NodeState::Ready | NodeState::LeftOut(_))
     }
 
-    /// Whether the agent has found an engine, or has had one.
+    /// Whether the agent advertises an engine, or has containers of the pool.
     pub(crate) fn should_have_engine(&self) -> bool {
         self.containers > 0 || has_engine_attribute(&self.info)
     }
 
-    /// Whether this is its hostname or its id.
+    /// Whether `name` is the agent's hostname or id.
     #[must_use]
     pub fn is_named(&self, name: &str) -> bool {
         self.hostname.eq_ignore_ascii_case(name) || self.id.as_str() == name
@@ -109,10 +114,10 @@ pub(crate) fn has_engine_attribute(info: &AgentInfo) -> bool {
 }
 
 impl View {
-    /// For each agent whose engine cannot be asked, the reason.
+    /// The reasons why agents that should have an engine do not report.
     pub fn missing_engines(&self) -> impl Iterator<Item = String> {
         let expected = self.nodes.values().filter(|node| node.should_have_engine() && !node.is_reporting());
-        expected.filter_map(|node| node.trouble())
+        expected.filter_map(|node| node.why_unavailable())
     }
 
     /// The value of the label [`docker_front_api::labels::POOL`]. It is empty until the first subscription.
@@ -129,7 +134,7 @@ impl View {
     /// The agent, if its engine serves requests.
     pub fn ready(&self, agent: &AgentId) -> Result<&Arc<Node>, Refusal> {
         let node = self.nodes.get(agent).ok_or_else(|| Refusal::Unavailable(format!("agent {agent} is away")))?;
-        node.trouble().map_or(Ok(node), |trouble| Err(Refusal::Unavailable(trouble)))
+        node.why_unavailable().map_or(Ok(node), |why| Err(Refusal::Unavailable(why)))
     }
 
     /// The agent's hostname, or its id if it is unknown.
@@ -141,7 +146,7 @@ impl View {
     /// The pool's version of the API, such as `(1, 41)`: the lowest of its engines.
     #[must_use]
     pub fn api_version(&self) -> Option<(u32, u32)> {
-        self.engines().filter_map(|node| node.engine.api_version()).min().map(|own| own.min(API_VERSION_MAX))
+        self.engines().filter_map(|node| node.engine.api_version()).min().map(|lowest| lowest.min(API_VERSION_MAX))
     }
 
     /// The agent for builds, pulls and loads. It is the oldest one that meets the constraints, so its cache is reused.
@@ -162,17 +167,18 @@ impl View {
     /// Finds a container by its id, the unique beginning of its id, `name`, `/name` or `agent/name`.
     pub fn container(&self, owner: &str, reference: &str) -> Result<&Arc<Container>, Refusal> {
         let owned = |key: &Key| self.containers.get(key).filter(|found| found.owner == owner && !found.id.is_empty());
-        let plain = reference.strip_prefix('/').unwrap_or(reference);
-        let (agent, name) = plain.rsplit_once('/').map_or((None, plain), |(agent, name)| (Some(agent), name));
-        let is_there = |found: &&Arc<Container>| {
+        let without_slash = reference.strip_prefix('/').unwrap_or(reference);
+        let (agent, name) =
+            without_slash.rsplit_once('/').map_or((None, without_slash), |(agent, name)| (Some(agent), name));
+        let is_on_agent = |found: &&Arc<Container>| {
             agent.is_none_or(|agent| self.nodes.get(&found.agent).is_some_and(|node| node.is_named(agent)))
         };
         let named =
-            || keys_under(&self.names, name).filter_map(owned).filter(is_there).max_by_key(|found| found.created_ms);
-        if let Some(found) = self.ids.get(reference).and_then(owned).or_else(named) {
+            || keys_under(&self.names, name).filter_map(owned).filter(is_on_agent).max_by_key(|found| found.created_ms);
+        if let Some(found) = self.keys_by_id.get(reference).and_then(owned).or_else(named) {
             return Ok(found);
         }
-        let mut matches = with_prefix(&self.ids, reference).filter_map(owned);
+        let mut matches = with_prefix(&self.keys_by_id, reference).filter_map(owned);
         match (matches.next(), matches.next()) {
             (Some(found), None) => Ok(found),
             (None, _) => Err(Refusal::NotFound(format!("No such container: {reference}"))),
@@ -183,7 +189,7 @@ impl View {
     /// The container of any owner with this full id.
     #[must_use]
     pub fn container_by_id(&self, id: &str) -> Option<&Arc<Container>> {
-        self.containers.get(self.ids.get(id)?)
+        self.containers.get(self.keys_by_id.get(id)?)
     }
 
     pub fn containers_of<'a>(&'a self, owner: &'a str) -> impl Iterator<Item = &'a Arc<Container>> {
@@ -245,8 +251,8 @@ impl View {
     /// The refusal for a pool without a usable engine.
     #[must_use]
     pub fn no_engine(&self) -> Refusal {
-        let why = match self.nodes.values().find_map(|node| node.trouble()) {
-            Some(trouble) => trouble,
+        let why = match self.nodes.values().find_map(|node| node.why_unavailable()) {
+            Some(why) => why,
             None if self.subscribed => "no agent with a Docker engine has offered resources".to_owned(),
             None => "the front is not connected to a master".to_owned(),
         };
@@ -254,7 +260,7 @@ impl View {
     }
 }
 
-/// The containers that an index lists under a name.
+/// The keys of the containers that an index lists under a name.
 pub(crate) fn keys_under<'a>(index: &'a OrdSet<(String, Key)>, name: &str) -> impl Iterator<Item = &'a Key> + use<'a> {
     let name = name.to_owned();
     let from = (name.clone(), Key(String::new()));

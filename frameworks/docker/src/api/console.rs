@@ -111,7 +111,7 @@ fn container_row(view: &View, places: &Places, container: &Container) -> Vec<Cel
 }
 
 fn engine_row(places: &Places, node: &Node) -> Vec<Cell> {
-    let state = match node.trouble() {
+    let state = match node.why_unavailable() {
         None => Cell::state(Tone::Good, "ready"),
         Some(trouble) => Cell::state(Tone::Warn, "not ready").note(trouble),
     };

@@ -225,9 +225,9 @@ impl Pool {
         container.networks.iter().for_each(|id| update(&mut view.network_users, id));
         container.volumes.iter().for_each(|name| update(&mut view.volume_users, name));
         if !is_added {
-            view.ids.remove(&container.id);
+            view.keys_by_id.remove(&container.id);
         } else if !container.id.is_empty() {
-            view.ids.insert(container.id.clone(), key.clone());
+            view.keys_by_id.insert(container.id.clone(), key.clone());
         }
         self.containers.neighbours.index(container, is_added);
     }

@@ -137,7 +137,7 @@ impl Pool {
         }
         let container = self.adopt(agent, record, reported);
         let summary = format!("container {} was found on {}", container.name, self.view.hostname(agent));
-        self.record("container_adopted", &container, summary);
+        self.record_event("container_adopted", &container, summary);
         self.unsaved.now(Object::Container(container.key.clone()));
         Some(container.key.clone())
     }

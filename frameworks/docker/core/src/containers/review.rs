@@ -199,7 +199,7 @@ impl Pool {
             let name = &container.name;
             let why = self.why_unclaimed(container);
             let summary = format!("container {name} is stopped after {} without a claim: {why}", span(limit));
-            self.record("container_stopped", container, summary);
+            self.record_event("container_stopped", container, summary);
             if container.has_restart_policy {
                 self.set_resumes(key, true);
             }
@@ -235,7 +235,7 @@ impl Pool {
         }
         if self.progress(&container.key).remove_at.is_none() {
             let summary = format!("container {} is removed, because it is older than {}", container.name, span(limit));
-            self.record("container_removed", container, summary);
+            self.record_event("container_removed", container, summary);
         }
         if deadlines.repeats(&mut self.progress(&container.key).remove_at) {
             self.outbox.push(Action::RemoveContainer(container.agent.clone(), container.id.clone()));

@@ -17,8 +17,8 @@ impl Pool {
         why: String,
     ) -> Refusal {
         let message = format!("no room for container {name}: {why}");
-        self.record_for("container_refused", (name, owner), None, message.clone());
-        self.view.refused = Some((self.now.wall, why));
+        self.record_event_for("container_refused", (name, owner), None, message.clone());
+        self.view.last_refusal = Some((self.now.wall, why));
         Refusal::NoRoom { message, agent }
     }
 

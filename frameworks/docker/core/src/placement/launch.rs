@@ -173,7 +173,7 @@ impl Pool {
         let offered = self.offers.held.get_mut(&container.agent)?;
         offered.room.left = left;
         offered.tasks.push(Arc::new(task));
-        self.view.refused = None;
+        self.view.last_refusal = None;
         Some(claim)
     }
 }

@@ -76,7 +76,7 @@ pub(super) async fn info(call: Call, _: Request) -> Result<Response, Failure> {
         ("DriverStatus", json!(agents)),
         ("SystemTime", json!(proffer_client::datetime::show(proffer_client::datetime::now()))),
         ("Swarm", json!({"NodeID": "", "NodeAddr": "", "LocalNodeState": "inactive", "ControlAvailable": false})),
-        ("Warnings", expected.filter_map(|node| node.trouble()).map(|why| format!("WARNING: {why}")).collect()),
+        ("Warnings", expected.filter_map(|node| node.why_unavailable()).map(|why| format!("WARNING: {why}")).collect()),
     ];
     for (key, value) in of_pool {
         info[key] = value;
@@ -128,7 +128,7 @@ fn oldest_engine(view: &View) -> Result<&Node, Failure> {
 
 fn describe(node: &Node) -> String {
     let version = node.engine.version["Version"].as_str().unwrap_or_default();
-    node.trouble().unwrap_or_else(|| {
+    node.why_unavailable().unwrap_or_else(|| {
         format!("ready, Docker {version}, {}", proto_types::wording::count(node.claims as u64, "claim"))
     })
 }
