@@ -1,4 +1,4 @@
-//! Dry runs: what a framework is asked, and what it answers. Nothing changes.
+//! The question and the answer of a dry run, which changes nothing.
 
 use proto_types::{
     AgentCondition, AgentId, AgentInfo, FrameworkId, Offer, OfferId, Resources, Role, TaskId, agent::Unavailability,
@@ -21,7 +21,7 @@ pub struct Scenario {
     pub let_jobs_finish: bool,
     /// The demands of services for which the master is collecting room, by framework and id.
     pub demands: BTreeMap<(FrameworkId, String), DemandProgress>,
-    /// The agents whose conditions keep work away. Those that take no work at all are missing in `agents`.
+    /// The agents whose conditions exclude some work. An agent that takes no work at all is also missing from `agents`.
     pub unfit: BTreeMap<AgentId, UnfitAgent>,
 }
 
@@ -33,16 +33,16 @@ pub struct UnfitAgent {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DemandProgress {
-    /// Whether the tasks in its way have not ended for a while, and the master stops none of them.
+    /// Whether the tasks that block the demand have kept running for a while, and the master is stopping none of them.
     pub is_stalled: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FreeResources {
     pub info: Arc<AgentInfo>,
-    /// What no task uses, for all roles.
+    /// The resources that no task uses, for all roles.
     pub free: Resources,
-    /// When the agent will not be there, if that is planned.
+    /// The agent's planned downtime, if it has one.
     pub unavailability: Option<Unavailability>,
 }
 
@@ -50,11 +50,11 @@ pub struct FreeResources {
 pub enum TaskOutcome {
     /// A replacement starts on an agent, and takes these resources there.
     Moves(AgentId, Resources),
-    /// The same, but the task stops first, although its framework moves tasks itself.
+    /// Like `Moves`, but the task stops before its replacement starts, although its framework moves tasks itself.
     Restarts(AgentId, Resources),
-    /// It has no place to go. The reason is for people, with numbers.
+    /// No agent can take the task. The text explains that to people, with numbers.
     Unplaceable(String),
-    /// It needs no replacement, for example because it is being stopped anyway.
+    /// The task needs no replacement, for example because it is already being stopped.
     Unneeded,
 }
 

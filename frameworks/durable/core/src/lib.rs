@@ -1,7 +1,7 @@
-//! What the core of a framework says to its shell, if it stores everything before it acts.
+//! The interface between the core and the driver of a framework that stores each change before it acts on it.
 //!
-//! One input leads to writes, which are gathered into one commit, and to actions. Whatever acts on the world names the
-//! commit that it rests on, so that no leader after this one can be surprised by it.
+//! One input leads to writes and to actions. The writes form one commit. An action that changes the cluster waits for
+//! that commit, so the next leader finds a record of everything that this one has done.
 
 pub mod dry_run;
 
@@ -14,7 +14,7 @@ use std::{collections::BTreeMap, fmt};
 /// milliseconds since 1970, as text.
 pub const RESTORED_KEY: &str = "restored";
 
-/// A stored object that this program cannot read. Going on without it could lose work or data.
+/// A stored object that this program cannot read. Continuing without it could lose work or data.
 #[derive(Debug, thiserror::Error)]
 #[error("the stored object {key:?} cannot be read: {why}; a newer version may have written it")]
 pub struct Unreadable {
@@ -28,57 +28,56 @@ impl Unreadable {
     }
 }
 
-/// A core: a function of state, time and input.
+/// A framework's core: a function from state, time and input to effects.
 pub trait Machine: Send + 'static {
-    /// What happens.
+    /// The events that the core reacts to.
     type Input;
-    /// What it has done.
+    /// The actions that the core asks its driver to carry out.
     type Action: Action + Send;
-    /// What readers see.
+    /// The state that readers see.
     type View: Send + Sync;
 
     /// The input that says that time has passed.
     const TICK: Self::Input;
 
-    /// The input for an event of the scheduler. None: the core ignores such events.
+    /// The input for an event of the scheduler, or `None` if the core ignores such events.
     fn input_for(event: SchedulerEvent) -> Option<Self::Input>;
 
-    /// Something happened; what is to be done is added to `effects`. Those of one call belong together: the commit comes
-    /// first, and the actions name it.
+    /// Handles one input, and appends its effects. The commit comes first, followed by the actions that wait for it.
     fn handle(&mut self, now: Now, input: Self::Input, effects: &mut Vec<Effect<Self::Action>>);
 
-    /// What readers see. A copy, which costs nothing.
+    /// A snapshot of the state for readers. It must be cheap to take.
     fn view(&self) -> Self::View;
 }
 
-/// Numbers commits to the object store, from 1.
+/// The number of a commit to the object store. The first commit has the number 1.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CommitNumber(pub u64);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObjectWrite {
     pub key: String,
-    /// Its value; none: it is removed.
+    /// The new value, or `None` to remove the object.
     pub value: Option<Vec<u8>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Effect<D> {
-    /// Store these, all or none. A commit whose fate is unknown ends this instance's leadership.
+pub enum Effect<A> {
+    /// Store all of these writes, or none. If the result of a commit is unknown, this instance stops leading.
     Commit(CommitNumber, Vec<ObjectWrite>),
     Do {
-        /// The commit that has to be stored before.
+        /// The commit that must be stored before the action is carried out.
         after: Option<CommitNumber>,
-        action: D,
+        action: A,
     },
 }
 
 pub trait Action {
-    /// Whether it may only be done once everything before it is stored.
+    /// Whether the action must wait until all earlier writes are stored.
     fn waits(&self) -> bool;
 
-    /// Whether nobody waits for it, nor for the writes of its input. The driver may then store these a moment later,
-    /// together with others, and later actions may overtake it.
+    /// Whether nobody waits for the action, or for its input's writes. The driver may then store these writes a moment
+    /// later, together with others, and later actions may overtake this one.
     fn is_deferrable(&self) -> bool {
         false
     }
@@ -86,20 +85,20 @@ pub trait Action {
 
 /// Gathers the writes and actions of one input.
 #[derive(Debug)]
-pub struct Outbox<D> {
+pub struct Outbox<A> {
     commits: u64,
-    /// By key, so that only the last write of each counts.
+    /// The writes by key. Only the last write to each key counts.
     writes: BTreeMap<String, Option<Vec<u8>>>,
-    actions: Vec<D>,
+    actions: Vec<A>,
 }
 
-impl<D> Default for Outbox<D> {
+impl<A> Default for Outbox<A> {
     fn default() -> Self {
         Self { commits: 0, writes: BTreeMap::new(), actions: Vec::new() }
     }
 }
 
-impl<D: Action> Outbox<D> {
+impl<A: Action> Outbox<A> {
     pub fn put(&mut self, key: &impl fmt::Display, value: Vec<u8>) {
         self.writes.insert(key.to_string(), Some(value));
     }
@@ -112,24 +111,26 @@ impl<D: Action> Outbox<D> {
         self.writes.insert(key, value);
     }
 
-    pub fn push(&mut self, action: D) {
+    pub fn push(&mut self, action: A) {
         self.actions.push(action);
     }
 
-    pub fn extend(&mut self, actions: impl IntoIterator<Item = D>) {
+    pub fn extend(&mut self, actions: impl IntoIterator<Item = A>) {
         self.actions.extend(actions);
     }
 
-    /// Hands over everything: the commit first, then the actions in the order in which they were asked for.
-    pub fn flush(&mut self, effects: &mut Vec<Effect<D>>) {
+    /// Moves everything to `effects`: first the commit, then the actions in their order.
+    pub fn flush(&mut self, effects: &mut Vec<Effect<A>>) {
         if !self.writes.is_empty() {
             self.commits += 1;
             let writes = std::mem::take(&mut self.writes).into_iter().map(|(key, value)| ObjectWrite { key, value });
             effects.push(Effect::Commit(CommitNumber(self.commits), writes.collect()));
         }
-        let last = (self.commits > 0).then_some(CommitNumber(self.commits));
-        effects
-            .extend(self.actions.drain(..).map(|action| Effect::Do { after: last.filter(|_| action.waits()), action }));
+        let last_commit = (self.commits > 0).then_some(CommitNumber(self.commits));
+        for action in self.actions.drain(..) {
+            let after = if action.waits() { last_commit } else { None };
+            effects.push(Effect::Do { after, action });
+        }
     }
 }
 
@@ -138,33 +139,35 @@ mod tests {
     use super::*;
 
     #[derive(Debug, PartialEq)]
-    struct Told(bool);
+    struct TestAction {
+        waits: bool,
+    }
 
-    impl Action for Told {
+    impl Action for TestAction {
         fn waits(&self) -> bool {
-            self.0
+            self.waits
         }
     }
 
     #[test]
-    fn what_acts_on_the_world_names_the_last_commit() {
+    fn waiting_actions_name_the_last_commit() {
         let mut outbox = Outbox::default();
         let mut effects = Vec::new();
-        outbox.push(Told(true));
+        outbox.push(TestAction { waits: true });
         outbox.flush(&mut effects);
         outbox.put(&"a", vec![1]);
         outbox.remove(&"a");
-        outbox.extend([Told(false), Told(true)]);
+        outbox.extend([TestAction { waits: false }, TestAction { waits: true }]);
         outbox.flush(&mut effects);
-        outbox.push(Told(true));
+        outbox.push(TestAction { waits: true });
         outbox.flush(&mut effects);
         let first = Some(CommitNumber(1));
         let wanted = [
-            Effect::Do { after: None, action: Told(true) },
+            Effect::Do { after: None, action: TestAction { waits: true } },
             Effect::Commit(CommitNumber(1), vec![ObjectWrite { key: "a".to_owned(), value: None }]),
-            Effect::Do { after: None, action: Told(false) },
-            Effect::Do { after: first, action: Told(true) },
-            Effect::Do { after: first, action: Told(true) },
+            Effect::Do { after: None, action: TestAction { waits: false } },
+            Effect::Do { after: first, action: TestAction { waits: true } },
+            Effect::Do { after: first, action: TestAction { waits: true } },
         ];
         assert_eq!(effects, wanted);
     }

@@ -1,4 +1,4 @@
-//! A candidate's life: it stands in line, reads the log, begins an epoch, writes, and ends with its session.
+//! A candidate joins the election, reads the log, begins an epoch and writes entries, until its session ends.
 
 use crate::{
     Answer, Author, EncodedEntry, Lease, Request, Ticket,
@@ -14,59 +14,60 @@ use std::time::Duration;
 #[derive(Debug, Clone)]
 pub struct Config {
     pub paths: Paths,
-    /// Another one for each candidacy.
+    /// A random value that differs for each candidacy.
     pub nonce: String,
-    /// After so much silence ZooKeeper ends the session.
+    /// ZooKeeper ends a session that is silent for this long.
     pub session_timeout: Duration,
-    /// Reads who wrote an entry; none: it is no entry.
+    /// Reads an entry's author. It returns `None` if the bytes are not an entry.
     pub peek: fn(&[u8]) -> Option<Author>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
-    /// The connection is there, for the first time or again.
+    /// The client has connected or reconnected.
     Connected,
     Disconnected,
     Answered(Ticket, Answer),
     Changed(String),
     Tick,
-    /// All is read: begin an epoch with this entry, and show this to those who look for the leader.
+    /// Begins an epoch with this entry, and then publishes the bytes as the announcement. Send it after
+    /// [`Effect::Read`].
     Begin(EncodedEntry, Vec<u8>),
-    /// Write an entry. One at a time, once the epoch stands.
+    /// Writes an entry. Send it only after [`Effect::Leading`], and only one at a time.
     Write(EncodedEntry),
-    /// Everything before this entry is in a snapshot behind it.
+    /// Removes the entries before this index, because a later snapshot covers them.
     Prune(u64),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
     Ask(Ticket, Request),
-    /// It is the first in line.
+    /// The candidate has won the election, and now reads the log.
     Elected,
-    /// An entry of the log, in order. After [`Effect::Read`], one that was written meanwhile.
+    /// The next entry of the log. After [`Effect::Read`], it is an entry that an earlier leader has written meanwhile.
     Entry(u64, Vec<u8>),
-    /// All is read: [`Input::Begin`] is next.
+    /// The whole log has been read. The caller sends [`Input::Begin`] next.
     Read,
     Leading,
     Written(u64),
-    /// It leads, and may not show who it is to those who look for the leader. Said once for each reason.
+    /// The candidate leads, but ZooKeeper refuses its announcement. Each reason is reported once.
     Unannounced {
         path: String,
-        /// Why it is refused, and what to do.
+        /// The reason, and what to do about it.
         why: String,
     },
-    /// ZooKeeper serves nobody who writes now, or nobody at all, for a reason that may pass. The candidacy goes on, and asks
-    /// again. Said once for each reason, and again after a while.
+    /// ZooKeeper refuses writes, or all requests, for a reason that may be temporary. The candidacy continues and
+    /// retries. Each reason is reported once, and again after a while.
     Delayed {
-        /// Below which path something was asked for.
+        /// The root path of the delayed request.
         path: String,
-        /// Why it is not done, and what to do.
+        /// The reason, and what to do about it.
         why: String,
     },
     Ended(End),
 }
 
-/// How long the servers are left alone after they delayed a request. Some do so because they are overloaded.
+/// The pause after a delayed request. The servers may have delayed it because they are overloaded.
 const DELAY_PAUSE: Duration = Duration::from_secs(1);
 
 /// The same reason for a delay is reported again after this time.
@@ -80,7 +81,7 @@ pub enum End {
     /// Another leader has written or removed entries while the log was read.
     #[error("another leader is changing the log")]
     ConcurrentWriter,
-    /// ZooKeeper did not answer for so long that another may lead.
+    /// ZooKeeper has been silent for so long that another instance may lead.
     #[error("ZooKeeper did not answer in time")]
     LeaseOver,
     #[error("ZooKeeper has ended the session")]
@@ -94,12 +95,12 @@ pub enum End {
     Refused { path: String, why: String },
 }
 
-/// What a request is for.
+/// The purpose of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RequestKind {
-    /// After the connection broke: is this still the session that stands in line?
+    /// After a reconnect, checks that the session is still the one that joined the election.
     Identity,
-    /// After that: is the last entry that was read or written still there?
+    /// After `Identity`, checks that the last entry that was read or written still exists.
     LastEntry,
     Lease,
     Election,
@@ -120,21 +121,21 @@ pub struct Candidacy {
     log: Log,
     announcement: Option<Announcement>,
     lease: Lease,
-    link: Link,
+    connection: Connection,
     is_leading: bool,
-    over: bool,
-    stalled: bool,
+    has_ended: bool,
+    needs_retry: bool,
     /// Time of the next attempt for delayed requests.
-    resumes: Monotonic,
+    retry_at: Monotonic,
     /// The last delay that was reported, and when.
-    delay: Option<(String, Monotonic)>,
+    reported_delay: Option<(String, Monotonic)>,
     effects: Vec<Effect>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Link {
+enum Connection {
     Broken,
-    /// Connected, but perhaps with another session.
+    /// The client is connected, but perhaps with another session.
     Unconfirmed,
     Confirmed,
 }
@@ -148,41 +149,41 @@ impl Candidacy {
             log: Log::new(config.peek),
             announcement: None,
             lease: Lease::new(config.session_timeout, now),
-            link: Link::Broken,
+            connection: Connection::Broken,
             is_leading: false,
-            over: false,
-            stalled: false,
-            resumes: now,
-            delay: None,
+            has_ended: false,
+            needs_retry: false,
+            retry_at: now,
+            reported_delay: None,
             effects: Vec::new(),
             paths: config.paths,
         }
     }
 
-    /// Until when the leader may believe that it leads, unless ZooKeeper answers before.
+    /// The end of the lease. Each answer from ZooKeeper extends it.
     #[must_use]
     pub fn leads_until(&self) -> Monotonic {
         self.lease.end()
     }
 
     pub fn handle(&mut self, now: Monotonic, input: Input) -> Vec<Effect> {
-        if self.over {
+        if self.has_ended {
             return Vec::new();
         }
         self.pending.now = now;
         if self.lease.is_over(now) {
-            // No late answer makes it good again: whoever looked at the lease has stepped down.
+            // A late answer must not renew the lease, because the caller may already have stepped down.
             self.end(End::LeaseOver);
             return std::mem::take(&mut self.effects);
         }
         match input {
             Input::Connected => self.on_connected(),
             Input::Disconnected => {
-                self.link = Link::Broken;
+                self.connection = Connection::Broken;
                 self.pending.disconnect();
             }
             Input::Answered(ticket, answer) => self.on_answered(ticket, answer),
-            Input::Changed(path) if self.link == Link::Confirmed => {
+            Input::Changed(path) if self.connection == Connection::Confirmed => {
                 self.election.on_changed(&path, &self.paths, &mut self.pending);
             }
             Input::Changed(_) => {}
@@ -192,29 +193,29 @@ impl Candidacy {
                 self.write(entry);
             }
             Input::Write(entry) => self.write(entry),
-            Input::Prune(before) if self.link == Link::Confirmed => {
+            Input::Prune(before) if self.connection == Connection::Confirmed => {
                 self.log.prune(before, &self.paths, &mut self.pending)
             }
             // The next snapshot removes them too.
             Input::Prune(_) => {}
         }
-        let asked = self.pending.new.drain(..).map(|(ticket, request)| Effect::Ask(ticket, request));
-        self.effects.extend(asked);
+        let requests = self.pending.unsent.drain(..).map(|(ticket, request)| Effect::Ask(ticket, request));
+        self.effects.extend(requests);
         std::mem::take(&mut self.effects)
     }
 
-    /// Where the next entry goes.
+    /// The index of the next entry.
     #[must_use]
     pub fn next_index(&self) -> u64 {
-        self.log.next()
+        self.log.next_index()
     }
 
     fn on_connected(&mut self) {
         self.pending.disconnect();
-        self.stalled = false;
+        self.needs_retry = false;
         match self.election.name() {
             Some(name) => {
-                self.link = Link::Unconfirmed;
+                self.connection = Connection::Unconfirmed;
                 let path = self.paths.candidate(name);
                 self.pending.ask(RequestKind::Identity, Request::Watch { path });
             }
@@ -224,20 +225,20 @@ impl Candidacy {
 
     /// A backup of ZooKeeper contains the sessions too. A leader that continued after a restore would leave a gap in the log.
     fn look_for_last_entry(&mut self) {
-        match self.log.next().checked_sub(1) {
+        match self.log.next_index().checked_sub(1) {
             Some(last) => self.pending.ask(RequestKind::LastEntry, Request::Watch { path: self.paths.entry(last) }),
             None => self.confirm_session(),
         }
     }
 
     fn confirm_session(&mut self) {
-        self.link = Link::Confirmed;
+        self.connection = Connection::Confirmed;
         self.resume();
     }
 
-    /// Everything that was under way is asked for again: what was asked over the connection before is not answered.
+    /// Repeats all open requests, because answers from an earlier connection are ignored.
     fn resume(&mut self) {
-        self.stalled = false;
+        self.needs_retry = false;
         if !self.election.is_won() {
             return self.election.resume(&self.paths, &mut self.pending);
         }
@@ -248,24 +249,24 @@ impl Candidacy {
     }
 
     fn write(&mut self, entry: EncodedEntry) {
-        self.log.take(entry);
-        // Else it is asked for when the connection is back.
-        if self.link == Link::Confirmed {
+        self.log.begin_write(entry);
+        // Otherwise `resume` writes the entry when the connection is back.
+        if self.connection == Connection::Confirmed {
             self.log.create(&self.paths, &mut self.pending);
         }
     }
 
     fn on_tick(&mut self) {
-        if self.stalled && self.pending.now >= self.resumes {
-            match self.link {
-                Link::Broken => {}
-                Link::Unconfirmed => self.on_connected(),
-                Link::Confirmed => self.resume(),
+        if self.needs_retry && self.pending.now >= self.retry_at {
+            match self.connection {
+                Connection::Broken => {}
+                Connection::Unconfirmed => self.on_connected(),
+                Connection::Confirmed => self.resume(),
             }
         }
-        if self.link == Link::Confirmed
+        if self.connection == Connection::Confirmed
             && let Some(name) = self.election.name()
-            && self.lease.wants_request(self.pending.now)
+            && self.lease.take_due_check(self.pending.now)
         {
             let path = self.paths.candidate(name);
             self.pending.ask(RequestKind::Lease, Request::Watch { path });
@@ -289,13 +290,13 @@ impl Candidacy {
                 Answer::Found => self.look_for_last_entry(),
                 Answer::Missing => self.end(End::SessionLost),
                 Answer::Refused(why) => self.end(End::Refused { path: self.paths.election(), why }),
-                _ => self.stalled = true,
+                _ => self.needs_retry = true,
             },
             RequestKind::LastEntry => match answer {
                 Answer::Found => self.confirm_session(),
                 Answer::Missing => self.end(End::Restored),
                 Answer::Refused(why) => self.end(End::Refused { path: self.paths.log(), why }),
-                _ => self.stalled = true,
+                _ => self.needs_retry = true,
             },
             RequestKind::Lease => self.on_lease(&answer),
             RequestKind::Predecessor if matches!(answer, Answer::Missing) => {
@@ -322,12 +323,12 @@ impl Candidacy {
         }
     }
 
-    /// A request was not done, for a reason that may pass.
+    /// ZooKeeper has not carried out a request, for a reason that may be temporary.
     fn on_delayed(&mut self, why: String) {
         let now = self.pending.now;
-        self.resumes = now + DELAY_PAUSE;
-        if self.delay.as_ref().is_none_or(|(said, when)| *said != why || now >= *when + DELAY_REPORT) {
-            self.delay = Some((why.clone(), now));
+        self.retry_at = now + DELAY_PAUSE;
+        if self.reported_delay.as_ref().is_none_or(|(reported, when)| *reported != why || now >= *when + DELAY_REPORT) {
+            self.reported_delay = Some((why.clone(), now));
             self.effects.push(Effect::Delayed { path: self.paths.root().to_owned(), why });
         }
     }
@@ -336,14 +337,15 @@ impl Candidacy {
         let Some(announcement) = &mut self.announcement else { return };
         match announcement.on_answer(answer, &self.paths, &mut self.pending) {
             announcement::Step::Nothing => {}
-            announcement::Step::Stalled => self.stalled = true,
+            announcement::Step::Stalled => self.needs_retry = true,
             announcement::Step::Refused(why) => {
                 self.effects.push(Effect::Unannounced { path: self.paths.leader(), why });
             }
         }
     }
 
-    /// The session lives. A lost watch is no harm: it is looked again who is before this one, and who is announced.
+    /// Handles the periodic check of the session. It also checks the predecessor or the announcement again, so a lost
+    /// watch does no harm.
     fn on_lease(&mut self, answer: &Answer) {
         match answer {
             Answer::Missing => self.end(End::SessionLost),
@@ -364,7 +366,7 @@ impl Candidacy {
                 self.effects.push(Effect::Elected);
                 self.log.resume(&self.paths, &mut self.pending);
             }
-            election::Step::Stalled => self.stalled = true,
+            election::Step::Stalled => self.needs_retry = true,
             election::Step::Ended(end) => self.end(end),
         }
     }
@@ -372,13 +374,13 @@ impl Candidacy {
     fn on_log(&mut self, step: log::Step) {
         match step {
             log::Step::Nothing => {}
-            log::Step::Entries(entries, all) => {
+            log::Step::Entries(entries, is_complete) => {
                 self.effects.extend(entries.into_iter().map(|(index, bytes)| Effect::Entry(index, bytes)));
-                if all {
+                if is_complete {
                     self.effects.push(Effect::Read);
                 }
             }
-            log::Step::Written if self.is_leading => self.effects.push(Effect::Written(self.log.next() - 1)),
+            log::Step::Written if self.is_leading => self.effects.push(Effect::Written(self.log.next_index() - 1)),
             log::Step::Written => {
                 self.is_leading = true;
                 self.effects.push(Effect::Leading);
@@ -386,14 +388,14 @@ impl Candidacy {
                     announcement.resume(&self.paths, &mut self.pending);
                 }
             }
-            log::Step::Stalled => self.stalled = true,
+            log::Step::Stalled => self.needs_retry = true,
             log::Step::Ended(end) => self.end(end),
         }
     }
 
     fn end(&mut self, end: End) {
-        self.over = true;
-        self.pending.new.clear();
+        self.has_ended = true;
+        self.pending.unsent.clear();
         self.effects.push(Effect::Ended(end));
     }
 }

@@ -1,15 +1,15 @@
-//! Finding the leader by what it says of itself.
+//! Finds the leader by reading its announcement.
 
 use crate::{Answer, Request, Ticket, pending::PendingRequests, request::Paths};
 use proto_types::{Epoch, time::Monotonic};
 use std::time::Duration;
 
-/// A watch may be lost without a word; so it is looked again so often anyway.
+/// A watch can be lost without notice, so the announcement is also read at this interval.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leader {
-    /// Where it can be reached, `host:port`.
+    /// The leader's address, as `host:port`.
     pub address: String,
     pub epoch: Epoch,
 }
@@ -18,63 +18,70 @@ pub struct Leader {
 pub enum Detected {
     Leader(Leader),
     Nobody,
-    /// It cannot be found out; why, for people.
+    /// The leader cannot be determined. The text explains why to people.
     Error(String),
 }
 
-/// What a request is to find out.
+/// The purpose of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Question {
-    /// Who leads.
-    Who,
-    /// When somebody does: nobody did.
-    When,
+enum Purpose {
+    /// Reads the announcement.
+    ReadLeader,
+    /// Watches for an announcement, after none was found.
+    AwaitLeader,
 }
 
 #[derive(Debug)]
 pub struct Detection {
     paths: Paths,
-    read: fn(&[u8]) -> Option<Leader>,
-    pending: PendingRequests<Question>,
+    parse: fn(&[u8]) -> Option<Leader>,
+    pending: PendingRequests<Purpose>,
     connected: bool,
-    asked: Monotonic,
-    /// The highest epoch seen: a server that lags behind may show an older leader.
-    seen: Epoch,
+    last_read: Monotonic,
+    /// The highest epoch seen so far. A server that lags behind may still show an earlier leader.
+    highest_epoch: Epoch,
 }
 
 impl Detection {
-    /// Begins to look; `read` reads what a leader says of itself.
+    /// `parse` reads a leader's announcement.
     #[must_use]
-    pub fn new(paths: Paths, read: fn(&[u8]) -> Option<Leader>, now: Monotonic) -> Self {
-        Self { paths, read, pending: PendingRequests::new(now), connected: false, asked: now, seen: Epoch(0) }
+    pub fn new(paths: Paths, parse: fn(&[u8]) -> Option<Leader>, now: Monotonic) -> Self {
+        Self {
+            paths,
+            parse,
+            pending: PendingRequests::new(now),
+            connected: false,
+            last_read: now,
+            highest_epoch: Epoch(0),
+        }
     }
 
-    /// The same where somebody has led in this epoch already.
+    /// Ignores the leaders of epochs before this one.
     #[must_use]
     pub const fn after(mut self, seen: Epoch) -> Self {
-        self.seen = seen;
+        self.highest_epoch = seen;
         self
     }
 
-    /// The connection is there, for the first time or again.
+    /// The client has connected or reconnected.
     pub fn connected(&mut self, now: Monotonic) -> Vec<(Ticket, Request)> {
         self.connected = true;
         self.pending.disconnect();
-        self.look(now)
+        self.read_leader(now)
     }
 
-    /// The connection broke. Who led then may still.
+    /// The connection has broken. The last known leader may still lead.
     pub fn disconnected(&mut self) {
         self.connected = false;
         self.pending.disconnect();
     }
 
     pub fn changed(&mut self, path: &str, now: Monotonic) -> Vec<(Ticket, Request)> {
-        if self.connected && path == self.paths.leader() { self.look(now) } else { Vec::new() }
+        if self.connected && path == self.paths.leader() { self.read_leader(now) } else { Vec::new() }
     }
 
     pub fn tick(&mut self, now: Monotonic) -> Vec<(Ticket, Request)> {
-        if self.connected && now >= self.asked + POLL_INTERVAL { self.look(now) } else { Vec::new() }
+        if self.connected && now >= self.last_read + POLL_INTERVAL { self.read_leader(now) } else { Vec::new() }
     }
 
     pub fn answered(
@@ -83,36 +90,37 @@ impl Detection {
         answer: Answer,
         now: Monotonic,
     ) -> (Option<Detected>, Vec<(Ticket, Request)>) {
-        let Some((question, _, answer)) = self.pending.take(ticket, answer) else { return (None, Vec::new()) };
+        let Some((purpose, _, answer)) = self.pending.take(ticket, answer) else { return (None, Vec::new()) };
         let detected = match answer {
-            Answer::Data(data) => match (self.read)(&data) {
-                Some(leader) if leader.epoch < self.seen => return (None, Vec::new()),
+            Answer::Data(data) => match (self.parse)(&data) {
+                Some(leader) if leader.epoch < self.highest_epoch => return (None, Vec::new()),
                 Some(leader) => {
-                    self.seen = leader.epoch;
+                    self.highest_epoch = leader.epoch;
                     Detected::Leader(leader)
                 }
                 None => Detected::Error(format!("{} holds data that this version cannot read", self.paths.leader())),
             },
-            Answer::Missing if question == Question::Who => {
-                self.pending.ask(Question::When, Request::Watch { path: self.paths.leader() });
-                return (Some(Detected::Nobody), std::mem::take(&mut self.pending.new));
+            Answer::Missing if purpose == Purpose::ReadLeader => {
+                self.pending.ask(Purpose::AwaitLeader, Request::Watch { path: self.paths.leader() });
+                return (Some(Detected::Nobody), std::mem::take(&mut self.pending.unsent));
             }
-            // It came between the two questions.
-            Answer::Found => return (None, self.look(now)),
+            // A leader has announced itself between the read and the watch.
+            Answer::Found => return (None, self.read_leader(now)),
             Answer::Refused(why) => {
                 Detected::Error(format!("ZooKeeper refuses a request for {}: {why}", self.paths.leader()))
             }
-            // Still nobody, and the watch is set; or nobody knows, and it is looked again soon.
+            // Either there is still no leader and the watch is set, or the answer was lost and the next poll asks
+            // again.
             _ => return (None, Vec::new()),
         };
         (Some(detected), Vec::new())
     }
 
-    fn look(&mut self, now: Monotonic) -> Vec<(Ticket, Request)> {
-        self.asked = now;
+    fn read_leader(&mut self, now: Monotonic) -> Vec<(Ticket, Request)> {
+        self.last_read = now;
         self.pending.now = now;
-        self.pending.ask(Question::Who, Request::Get { path: self.paths.leader(), watch: true });
-        std::mem::take(&mut self.pending.new)
+        self.pending.ask(Purpose::ReadLeader, Request::Get { path: self.paths.leader(), watch: true });
+        std::mem::take(&mut self.pending.unsent)
     }
 }
 

@@ -9,7 +9,8 @@ use crate::{
 
 #[derive(Debug)]
 pub(crate) struct Election {
-    /// How its node's name begins: drawn at random, so that it is found even if the answer to its creation was lost.
+    /// The random beginning of this candidate's node name. It identifies the node even if the answer to its creation is
+    /// lost.
     prefix: String,
     name: Option<String>,
     state: State,
@@ -18,22 +19,22 @@ pub(crate) struct Election {
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum State {
     Beginning,
-    /// No answer yet to the node's creation.
+    /// The node's creation has not been answered yet.
     Creating,
-    /// The answer was lost: the node may be there.
+    /// The answer to the creation was lost, so the node may exist.
     CreationUnknown,
     Listing,
-    /// This one is before it.
+    /// The candidate watches its predecessor, which has this name.
     Watching(String),
     Elected,
 }
 
-/// What came of an answer.
+/// The result of handling an answer.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     Nothing,
     Elected,
-    /// Nobody knows; ask again later.
+    /// The result is unknown, so the request must be repeated later.
     Stalled,
     Ended(End),
 }
@@ -47,12 +48,13 @@ impl Election {
         self.state == State::Elected
     }
 
-    /// Its own node's name.
+    /// The name of this candidate's node, once it is known.
     pub(crate) fn name(&self) -> Option<&str> {
         self.name.as_deref()
     }
 
-    /// Asks for what it needs next, at the beginning and whenever it is not sure that it would hear of a change.
+    /// Sends the request that the current state needs. It is called at the start, and whenever a watch may have been
+    /// lost.
     pub(crate) fn resume(&mut self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         match self.state {
             State::Beginning => {
@@ -61,7 +63,7 @@ impl Election {
                 let data = Vec::new();
                 pending.ask(RequestKind::Election, Request::Create { path, data, mode: Mode::EphemeralSequential });
             }
-            // Its creation was asked for, and the answer did not come: the node may be there.
+            // The creation was not answered, so the node may exist.
             State::Creating | State::CreationUnknown => {
                 self.state = State::CreationUnknown;
                 pending.ask(RequestKind::Election, Request::List { path: paths.election() });
@@ -95,7 +97,7 @@ impl Election {
                 self.find_position(names, paths, pending)
             }
             (_, Answer::Lost) => Step::Stalled,
-            // The answer to what was asked before something else became more urgent.
+            // The answer is for a request from an earlier state.
             _ => Step::Nothing,
         }
     }
@@ -109,7 +111,7 @@ impl Election {
 
     /// The watched node changed.
     pub(crate) fn on_changed(&mut self, path: &str, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
-        if matches!(&self.state, State::Watching(before) if paths.candidate(before) == path) {
+        if matches!(&self.state, State::Watching(predecessor) if paths.candidate(predecessor) == path) {
             self.list(paths, pending);
         }
     }
@@ -127,23 +129,23 @@ impl Election {
     ) -> Step {
         names.retain(|name| sequence(name).is_some());
         names.sort_by_key(|name| sequence(name));
-        let Some(place) = names.iter().position(|name| name.starts_with(&self.prefix)) else {
+        let Some(position) = names.iter().position(|name| name.starts_with(&self.prefix)) else {
             if self.name.is_some() {
-                // A node goes with its session.
+                // The node existed, and ZooKeeper removes it when its session ends.
                 return Step::Ended(End::SessionLost);
             }
             self.state = State::Beginning;
             self.resume(paths, pending);
             return Step::Nothing;
         };
-        self.name = Some(names[place].clone());
-        if place == 0 {
+        self.name = Some(names[position].clone());
+        if position == 0 {
             self.state = State::Elected;
             return Step::Elected;
         }
-        let before = names.swap_remove(place - 1);
-        pending.ask(RequestKind::Predecessor, Request::Watch { path: paths.candidate(&before) });
-        self.state = State::Watching(before);
+        let predecessor = names.swap_remove(position - 1);
+        pending.ask(RequestKind::Predecessor, Request::Watch { path: paths.candidate(&predecessor) });
+        self.state = State::Watching(predecessor);
         Step::Nothing
     }
 }

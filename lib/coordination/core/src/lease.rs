@@ -1,22 +1,22 @@
-//! Until when a leader may believe that it leads.
+//! The time during which a leader may act without hearing from ZooKeeper.
 
 use proto_types::time::Monotonic;
 use std::time::Duration;
 
-/// The leader's own clock. A client that is cut off learns of it long after ZooKeeper gave the leadership away, so it
-/// counts from the last request that was answered, and from when that was sent.
+/// A client that is cut off only notices that long after ZooKeeper has elected another leader. So the leader keeps its
+/// own time. The lease starts when the last answered request was sent.
 #[derive(Debug, Clone, Copy)]
 pub struct Lease {
     length: Duration,
-    pause: Duration,
+    check_interval: Duration,
     renewed: Monotonic,
-    asked: Monotonic,
+    last_check: Monotonic,
 }
 
 impl Lease {
     #[must_use]
     pub fn new(session_timeout: Duration, now: Monotonic) -> Self {
-        Self { length: session_timeout * 2 / 3, pause: session_timeout / 6, renewed: now, asked: now }
+        Self { length: session_timeout * 2 / 3, check_interval: session_timeout / 6, renewed: now, last_check: now }
     }
 
     pub fn renew(&mut self, sent: Monotonic) {
@@ -33,12 +33,12 @@ impl Lease {
         self.renewed + self.length
     }
 
-    /// Says whether to ask for what lives with the session: now and then, whatever else is asked meanwhile, since no
-    /// other answer tells that it is gone.
-    pub fn wants_request(&mut self, now: Monotonic) -> bool {
-        let due = now >= self.asked + self.pause;
+    /// Returns true if the periodic check of the candidate's node is due, and schedules the next one. Other requests do
+    /// not replace the check, because their answers do not show that the node is gone.
+    pub fn take_due_check(&mut self, now: Monotonic) -> bool {
+        let due = now >= self.last_check + self.check_interval;
         if due {
-            self.asked = now;
+            self.last_check = now;
         }
         due
     }
@@ -53,18 +53,18 @@ mod tests {
     }
 
     #[test]
-    fn it_counts_from_the_sending_of_what_was_answered() {
+    fn the_lease_starts_when_an_answered_request_was_sent() {
         let mut lease = Lease::new(Duration::from_secs(12), at(100));
         assert!(!lease.is_over(at(107)));
         assert!(lease.is_over(at(108)));
-        assert!(!lease.wants_request(at(101)));
-        assert!(lease.wants_request(at(102)));
-        assert!(!lease.wants_request(at(103)), "one is under way");
+        assert!(!lease.take_due_check(at(101)));
+        assert!(lease.take_due_check(at(102)));
+        assert!(!lease.take_due_check(at(103)), "one is under way");
         lease.renew(at(102));
         lease.renew(at(101));
         assert!(!lease.is_over(at(109)));
         assert!(lease.is_over(at(110)));
         lease.renew(at(104));
-        assert!(lease.wants_request(at(104)), "whatever else is asked");
+        assert!(lease.take_due_check(at(104)), "whatever else is asked");
     }
 }

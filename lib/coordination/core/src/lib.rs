@@ -1,5 +1,5 @@
-//! Leading and following through ZooKeeper, as machines: who leads, what the leader's log holds, and until when it may
-//! believe that it leads.
+//! The state machines for leader election through ZooKeeper. They decide who leads, what the leader's log holds, and
+//! how long the leader may act.
 //!
 //! ```text
 //!   Connected, Disconnected        ┌───────────┐  Ask
@@ -8,12 +8,12 @@
 //!                                    election, log, announcement, lease
 //! ```
 //!
-//! A candidacy lives as long as one session of ZooKeeper. What was answered over a connection that broke since is not
-//! believed: the client may have opened another session meanwhile without a word. Safety rests on the log alone: an
-//! entry is created only where there is none, so that of two who believe to lead only one can go on writing.
+//! A candidacy lasts for one ZooKeeper session. It ignores answers from a connection that has broken since, because the
+//! client may have opened a new session without saying so. Safety depends only on the log: an entry can only be created
+//! at a free index. So if two instances both believe that they lead, only one can keep writing.
 //!
-//! **Architecture invariant:** nothing here waits, reads a clock or draws a number. Entries are bytes; who wrote one is
-//! read by a function that is given.
+//! **Architecture invariant:** nothing here waits, reads a clock or draws a number. Entries are plain bytes, and the
+//! caller supplies the function that reads an entry's author.
 
 mod announcement;
 mod candidacy;

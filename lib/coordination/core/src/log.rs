@@ -1,4 +1,4 @@
-//! The fenced log: an entry is created only where there is none.
+//! The fenced log. An entry can only be created at a free index.
 
 use crate::{
     Answer, Mode, Request,
@@ -9,13 +9,14 @@ use crate::{
 use proto_types::Epoch;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// Reads and removals under way at once: enough to hide the way to ZooKeeper and back, few enough not to flood it.
+/// The most reads, and the most removals, that are in flight at a time. That hides the round trips without flooding
+/// ZooKeeper.
 pub const PIPELINE_MAX: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Author {
     pub epoch: Epoch,
-    /// Drawn at random for each attempt.
+    /// A random value that differs for each attempt.
     pub nonce: u64,
 }
 
@@ -30,51 +31,51 @@ pub struct EncodedEntry {
 pub(crate) struct Log {
     peek: fn(&[u8]) -> Option<Author>,
     state: State,
-    /// Entries that are there, as far as known.
+    /// The entries that are known to exist.
     present: BTreeSet<u64>,
-    /// Listed and not asked for.
+    /// The listed entries that have not been requested yet.
     unread: VecDeque<u64>,
-    /// Asked for and not answered.
+    /// The requested entries that have not arrived yet.
     reading: BTreeSet<u64>,
-    /// Read, but one before is not.
-    early: BTreeMap<u64, Vec<u8>>,
+    /// The entries that have arrived, but wait for an earlier one.
+    out_of_order: BTreeMap<u64, Vec<u8>>,
     next: u64,
-    /// The first entry of this epoch; it fences the epochs before, and stays.
+    /// The first entry of this epoch. It fences off earlier leaders, so it is never pruned.
     fence: Option<u64>,
     removing: BTreeSet<u64>,
-    unwanted: VecDeque<u64>,
+    to_remove: VecDeque<u64>,
 }
 
 #[derive(Debug)]
 enum State {
     Listing,
     Reading,
-    /// All is read, or the last entry is written.
+    /// No entry is being read or written.
     Ready,
     Writing {
         entry: EncodedEntry,
-        ask: Ask,
+        step: WriteStep,
     },
-    /// The first entry stands; is there one behind it that the list did not show?
+    /// The epoch's first entry is written. A second list checks that the first list has missed no later entry.
     Verifying,
 }
 
-/// What is asked about the entry that is being written.
+/// The current request for the entry that is being written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Ask {
+enum WriteStep {
     Create,
     Inspect,
 }
 
-/// What came of an answer.
+/// The result of handling an answer.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     Nothing,
-    /// These were read, in order; and whether they are all.
+    /// The entries that have been read, in order, and whether the whole log has now been read.
     Entries(Vec<(u64, Vec<u8>)>, bool),
-    /// The entry is written and stands.
+    /// The entry is safely written.
     Written,
-    /// Nobody knows; ask again later.
+    /// The result is unknown, so the request must be repeated later.
     Stalled,
     Ended(End),
 }
@@ -87,37 +88,39 @@ impl Log {
             present: BTreeSet::new(),
             unread: VecDeque::new(),
             reading: BTreeSet::new(),
-            early: BTreeMap::new(),
+            out_of_order: BTreeMap::new(),
             next: 0,
             fence: None,
             removing: BTreeSet::new(),
-            unwanted: VecDeque::new(),
+            to_remove: VecDeque::new(),
         }
     }
 
-    /// Asks for what it needs next; what was asked before is not answered any more.
+    /// Sends the requests that the current state needs. Earlier requests count as lost.
     pub(crate) fn resume(&mut self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         match &mut self.state {
             State::Listing | State::Verifying => pending.ask(RequestKind::List, Request::List { path: paths.log() }),
             State::Reading => {
-                let again = std::mem::take(&mut self.reading);
-                again.into_iter().rev().for_each(|index| self.unread.push_front(index));
+                let lost = std::mem::take(&mut self.reading);
+                for index in lost.into_iter().rev() {
+                    self.unread.push_front(index);
+                }
                 self.read_more(paths, pending);
             }
-            State::Writing { ask, .. } => {
-                *ask = Ask::Inspect;
+            State::Writing { step, .. } => {
+                *step = WriteStep::Inspect;
                 pending.ask(RequestKind::Write(self.next), Request::Get { path: paths.entry(self.next), watch: false });
             }
             State::Ready => {}
         }
-        let again = std::mem::take(&mut self.removing);
-        self.unwanted.extend(again);
+        let lost = std::mem::take(&mut self.removing);
+        self.to_remove.extend(lost);
         self.remove_more(paths, pending);
     }
 
-    /// Takes an entry that is to be written; the first is that of a new epoch.
-    pub(crate) fn take(&mut self, entry: EncodedEntry) {
-        self.state = State::Writing { entry, ask: Ask::Create };
+    /// Sets the entry that `create` writes. The first such entry begins a new epoch.
+    pub(crate) fn begin_write(&mut self, entry: EncodedEntry) {
+        self.state = State::Writing { entry, step: WriteStep::Create };
     }
 
     /// Removes entries before this one, except the fence.
@@ -125,13 +128,13 @@ impl Log {
         let old: Vec<u64> = self.present.range(..before).copied().filter(|index| Some(*index) != self.fence).collect();
         for index in old {
             self.present.remove(&index);
-            self.unwanted.push_back(index);
+            self.to_remove.push_back(index);
         }
         self.remove_more(paths, pending);
     }
 
-    /// Where the next entry goes.
-    pub(crate) fn next(&self) -> u64 {
+    /// The index of the next entry.
+    pub(crate) fn next_index(&self) -> u64 {
         self.next
     }
 
@@ -142,7 +145,7 @@ impl Log {
         pending: &mut PendingRequests<RequestKind>,
     ) -> Step {
         if !matches!(self.state, State::Listing | State::Verifying) {
-            // It was asked for twice.
+            // The list was requested twice, and the first answer has been handled.
             return Step::Nothing;
         }
         let names = match answer {
@@ -153,7 +156,7 @@ impl Log {
         };
         let listed: BTreeSet<u64> = names.iter().filter_map(|name| index_of(name)).collect();
         if matches!(self.state, State::Verifying) {
-            // The list that was read came from a server that lagged behind: another has led since.
+            // The first list came from a server that lagged behind, and another instance has led since.
             if listed.last().is_some_and(|last| *last >= self.next) || !listed.contains(&(self.next - 1)) {
                 return Step::Ended(End::ConcurrentWriter);
             }
@@ -165,7 +168,7 @@ impl Log {
         self.present = listed;
         self.state = State::Reading;
         self.read_more(paths, pending);
-        self.take_early()
+        self.take_entries_in_order()
     }
 
     pub(crate) fn on_entry(
@@ -181,11 +184,11 @@ impl Log {
         match answer {
             Answer::Data(bytes) => {
                 self.reading.remove(&index);
-                self.early.insert(index, bytes);
+                self.out_of_order.insert(index, bytes);
                 self.read_more(paths, pending);
-                self.take_early()
+                self.take_entries_in_order()
             }
-            // A leader removes entries; so there is one, and it is not this candidate.
+            // Only a leader removes entries, so another instance leads.
             Answer::Missing => Step::Ended(End::ConcurrentWriter),
             Answer::Refused(why) => Step::Ended(End::Refused { path: paths.entry(index), why }),
             _ => Step::Stalled,
@@ -200,24 +203,24 @@ impl Log {
         pending: &mut PendingRequests<RequestKind>,
     ) -> Step {
         let next = self.next;
-        let State::Writing { entry, ask } = &mut self.state else { return Step::Nothing };
+        let State::Writing { entry, step } = &mut self.state else { return Step::Nothing };
         if index != next {
-            // It is about the entry before, which stands.
+            // The answer is for an earlier entry, which is already written.
             return Step::Nothing;
         }
-        match (*ask, answer) {
+        match (*step, answer) {
             (_, Answer::Created(_)) => self.on_stored(paths, pending),
-            (Ask::Create, Answer::Taken) => {
-                *ask = Ask::Inspect;
+            (WriteStep::Create, Answer::Taken) => {
+                *step = WriteStep::Inspect;
                 pending.ask(RequestKind::Write(self.next), Request::Get { path: paths.entry(self.next), watch: false });
                 Step::Nothing
             }
-            (Ask::Inspect, Answer::Missing) => {
-                *ask = Ask::Create;
+            (WriteStep::Inspect, Answer::Missing) => {
+                *step = WriteStep::Create;
                 self.create(paths, pending);
                 Step::Nothing
             }
-            (Ask::Inspect, Answer::Data(bytes)) => {
+            (WriteStep::Inspect, Answer::Data(bytes)) => {
                 let own = entry.author;
                 match (self.peek)(&bytes) {
                     Some(author) if author == own => self.on_stored(paths, pending),
@@ -228,7 +231,7 @@ impl Log {
                     None => Step::Ended(End::ConcurrentWriter),
                 }
             }
-            (Ask::Create, Answer::Missing) => Step::Ended(End::NodeMissing { path: paths.log() }),
+            (WriteStep::Create, Answer::Missing) => Step::Ended(End::NodeMissing { path: paths.log() }),
             (_, Answer::Refused(why)) => Step::Ended(End::Refused { path: paths.entry(self.next), why }),
             (_, Answer::Lost) => Step::Stalled,
             _ => Step::Nothing,
@@ -243,19 +246,19 @@ impl Log {
         pending: &mut PendingRequests<RequestKind>,
     ) {
         if self.removing.remove(&index) && *answer == Answer::Lost {
-            self.unwanted.push_back(index);
+            self.to_remove.push_back(index);
         } else {
             self.remove_more(paths, pending);
         }
     }
 
-    /// The entry is written. The first of an epoch counts once it is known to be the last of the log.
+    /// Handles a successful write. An epoch's first entry only counts once a list shows that it is the last in the log.
     fn on_stored(&mut self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) -> Step {
         self.present.insert(self.next);
-        let first = self.fence.is_none();
+        let is_first = self.fence.is_none();
         self.fence = self.fence.or(Some(self.next));
         self.next += 1;
-        if first {
+        if is_first {
             self.state = State::Verifying;
             pending.ask(RequestKind::List, Request::List { path: paths.log() });
             return Step::Nothing;
@@ -264,19 +267,19 @@ impl Log {
         Step::Written
     }
 
-    /// A leader of an earlier epoch wrote one more than was read.
+    /// A leader of an earlier epoch has written another entry after the log was read.
     fn add_late_entry(&mut self, bytes: Vec<u8>, paths: &Paths, pending: &mut PendingRequests<RequestKind>) -> Step {
         let index = self.next;
         self.present.insert(index);
         self.next += 1;
-        if let State::Writing { ask, .. } = &mut self.state {
-            *ask = Ask::Create;
+        if let State::Writing { step, .. } = &mut self.state {
+            *step = WriteStep::Create;
         }
         self.create(paths, pending);
         Step::Entries(vec![(index, bytes)], false)
     }
 
-    /// Asks for the entry that was taken.
+    /// Asks ZooKeeper to create the entry from `begin_write`.
     pub(crate) fn create(&self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         if let State::Writing { entry, .. } = &self.state {
             let path = paths.entry(self.next);
@@ -294,20 +297,20 @@ impl Log {
         }
     }
 
-    fn take_early(&mut self) -> Step {
+    fn take_entries_in_order(&mut self) -> Step {
         let first_missing = self.reading.first().copied().unwrap_or(u64::MAX);
-        let later = self.early.split_off(&first_missing);
-        let entries: Vec<_> = std::mem::replace(&mut self.early, later).into_iter().collect();
-        let all = self.reading.is_empty() && self.unread.is_empty();
-        if all {
+        let later = self.out_of_order.split_off(&first_missing);
+        let entries: Vec<_> = std::mem::replace(&mut self.out_of_order, later).into_iter().collect();
+        let is_complete = self.reading.is_empty() && self.unread.is_empty();
+        if is_complete {
             self.state = State::Ready;
         }
-        if entries.is_empty() && !all { Step::Nothing } else { Step::Entries(entries, all) }
+        if entries.is_empty() && !is_complete { Step::Nothing } else { Step::Entries(entries, is_complete) }
     }
 
     fn remove_more(&mut self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         while self.removing.len() < PIPELINE_MAX
-            && let Some(index) = self.unwanted.pop_front()
+            && let Some(index) = self.to_remove.pop_front()
         {
             self.removing.insert(index);
             pending.ask(RequestKind::Prune(index), Request::Delete { path: paths.entry(index) });

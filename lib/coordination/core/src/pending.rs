@@ -4,14 +4,15 @@ use crate::{Answer, Request, Ticket};
 use proto_types::time::Monotonic;
 use std::collections::BTreeMap;
 
-/// Requests that are not answered yet, each with what it is for.
+/// The unanswered requests, each with its purpose.
 #[derive(Debug)]
 pub(crate) struct PendingRequests<P> {
-    next: u64,
-    /// How often the connection broke.
+    last_ticket: u64,
+    /// The number of the current connection. It increases whenever the connection breaks or returns.
     connection: u64,
     waiting: BTreeMap<Ticket, SentRequest<P>>,
-    pub(crate) new: Vec<(Ticket, Request)>,
+    /// The requests that the caller has yet to send.
+    pub(crate) unsent: Vec<(Ticket, Request)>,
     pub(crate) now: Monotonic,
 }
 
@@ -24,24 +25,24 @@ struct SentRequest<P> {
 
 impl<P> PendingRequests<P> {
     pub(crate) fn new(now: Monotonic) -> Self {
-        Self { next: 0, connection: 0, waiting: BTreeMap::new(), new: Vec::new(), now }
+        Self { last_ticket: 0, connection: 0, waiting: BTreeMap::new(), unsent: Vec::new(), now }
     }
 
     pub(crate) fn ask(&mut self, purpose: P, request: Request) {
-        self.next += 1;
-        let ticket = Ticket(self.next);
+        self.last_ticket += 1;
+        let ticket = Ticket(self.last_ticket);
         self.waiting.insert(ticket, SentRequest { purpose, sent: self.now, connection: self.connection });
-        self.new.push((ticket, request));
+        self.unsent.push((ticket, request));
     }
 
-    /// What an answer is for, and when its request was sent. What was asked before the connection broke is not believed:
-    /// nobody knows over which session it was answered.
+    /// Returns the request's purpose, the time at which it was sent, and the answer. Returns `None` for a request from
+    /// an earlier connection, because its answer may come from another session.
     pub(crate) fn take(&mut self, ticket: Ticket, answer: Answer) -> Option<(P, Monotonic, Answer)> {
-        let asked = self.waiting.remove(&ticket)?;
-        (asked.connection == self.connection).then_some((asked.purpose, asked.sent, answer))
+        let request = self.waiting.remove(&ticket)?;
+        (request.connection == self.connection).then_some((request.purpose, request.sent, answer))
     }
 
-    /// The connection broke.
+    /// Ignores the answers to all earlier requests from now on.
     pub(crate) fn disconnect(&mut self) {
         self.connection += 1;
     }

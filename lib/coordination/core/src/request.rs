@@ -1,4 +1,4 @@
-//! What is asked of ZooKeeper, and what it answers.
+//! The requests to ZooKeeper, and its answers.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
@@ -6,17 +6,17 @@ pub struct Ticket(pub u64);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
     Create {
-        /// Where; for a sequential one the beginning of its name.
+        /// The node's path. For a sequential node, ZooKeeper appends a number.
         path: String,
         data: Vec<u8>,
         mode: Mode,
     },
     Get {
         path: String,
-        /// Whether to hear of its next change.
+        /// Whether to watch the node for its next change.
         watch: bool,
     },
-    /// Look whether a node is there, and hear of its next change.
+    /// Checks whether a node exists, and watches it for its next change.
     Watch {
         path: String,
     },
@@ -32,13 +32,13 @@ pub enum Request {
 pub enum Mode {
     Persistent,
     Ephemeral,
-    /// As long as the session, with a number that counts up at the end of its name.
+    /// The node lasts as long as the session, and its name ends with a sequence number.
     EphemeralSequential,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// The node is made, under this path.
+    /// The node was created with this path.
     Created(String),
     Taken,
     Data(Vec<u8>),
@@ -47,12 +47,12 @@ pub enum Answer {
     Names(Vec<String>),
     Deleted,
     Missing,
-    /// Nobody knows: the connection broke, or no answer came in time.
+    /// The result is unknown, because the connection broke or no answer came in time.
     Lost,
-    /// The servers did not do it, or do not say whether they did, for a reason that may pass; why, for people. The session
-    /// lives.
+    /// The servers have not carried out the request, or do not say whether they have. The session is still alive, and
+    /// the cause may be temporary. The text explains it to people.
     Delayed(String),
-    /// It is not allowed or makes no sense; why, for people.
+    /// The request is forbidden or invalid. The text explains why to people.
     Refused(String),
 }
 
@@ -61,11 +61,11 @@ pub struct Paths {
     root: String,
 }
 
-/// Digits of an entry's name: enough for every number, and sorted by name they are sorted by number.
+/// The digits in an entry's name. Every `u64` fits, so names sort like their numbers.
 const DIGITS: usize = 20;
 
 impl Paths {
-    /// Below this path, which begins with a slash and does not end with one.
+    /// The paths below `root`, which must begin with a slash and must not end with one.
     #[must_use]
     pub fn new(root: impl Into<String>) -> Self {
         Self { root: root.into() }
@@ -101,7 +101,7 @@ impl Paths {
         format!("{}/leader", self.root)
     }
 
-    /// The nodes that have to be there before anybody can stand in line, parents first.
+    /// The nodes that must exist before a candidate can join the election. Parents come first.
     #[must_use]
     pub fn base_nodes(&self) -> Vec<String> {
         let mut base_nodes: Vec<String> =
@@ -111,7 +111,7 @@ impl Paths {
     }
 }
 
-/// The number of an entry by its name.
+/// The index of the entry with this name.
 pub(crate) fn index_of(name: &str) -> Option<u64> {
     (name.len() == DIGITS).then(|| name.parse().ok()).flatten()
 }

@@ -8,18 +8,19 @@ use proto_types::{
 };
 use std::cmp::Reverse;
 
-/// An owner may hold this many times what stays free. So the largest is refused first, and one alone gets three quarters.
+/// An owner may use up to this multiple of the space that stays free. So the largest owner is refused first, and a
+/// single owner can use three quarters of the budget.
 const FREE_FACTOR: u64 = 3;
 
 /// The most owners that a problem names.
 const NAMED_MAX: usize = 3;
 
-/// A copy costs nothing.
+/// The bytes that each owner has in a store. Cloning it is cheap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StoreUsage {
     budget: u64,
     total: u64,
-    /// An empty name stands for what belongs to nobody.
+    /// The bytes of each owner. Objects without an owner count under the empty name.
     owners: OrdMap<String, u64>,
     /// Since when more than half of the budget is used.
     half_full_since: Option<Wall>,
@@ -46,22 +47,22 @@ impl StoreUsage {
         self.total
     }
 
-    /// Notes that something of an owner has changed its size.
+    /// Records that one of an owner's objects has changed its size.
     pub fn change(&mut self, owner: &str, before: u64, after: u64, now: Wall) {
         if before == after {
             return;
         }
         self.total = (self.total + after).saturating_sub(before);
-        match (self.of(owner) + after).saturating_sub(before) {
+        match (self.used_by(owner) + after).saturating_sub(before) {
             0 => self.owners.remove(owner),
             own => self.owners.insert(owner.to_owned(), own),
         };
         self.half_full_since = (self.total > self.budget / 2).then(|| self.half_full_since.unwrap_or(now));
     }
 
-    /// Checks that an owner may store so many more bytes.
+    /// Checks that an owner may store `more` additional bytes.
     pub fn admit(&self, owner: &str, more: u64) -> Result<(), StoreFull> {
-        let own = self.of(owner);
+        let own = self.used_by(owner);
         let free = self.budget.saturating_sub(self.total);
         if own + more <= free.saturating_sub(more).saturating_mul(FREE_FACTOR) {
             return Ok(());
@@ -74,7 +75,7 @@ impl StoreUsage {
         )))
     }
 
-    /// The warning from half of the budget on. `what` is stored, in the plural.
+    /// The problem to show once more than half of the budget is used. `what` names the stored objects, in the plural.
     #[must_use]
     pub fn problem(&self, what: &str, remedy: impl FnOnce(&str) -> String) -> Option<Problem> {
         let since = self.half_full_since?;
@@ -82,7 +83,8 @@ impl StoreUsage {
         largest.sort_by_key(|(_, used)| Reverse(**used));
         let percent = |used: u64| used.saturating_mul(100) / self.budget.max(1);
         let named = largest.iter().take(NAMED_MAX).map(|(owner, used)| format!("{owner} ({} %)", percent(**used)));
-        let named = named.reduce(|all, one| format!("{all}, {one}")).map(|all| format!(" The largest: {all}."));
+        let named = named.collect::<Vec<_>>().join(", ");
+        let named = if named.is_empty() { named } else { format!(" The largest: {named}.") };
         Some(Problem {
             kind: ProblemKind::Storage,
             severity: if percent(self.total) >= 90 { Severity::Critical } else { Severity::Warning },
@@ -91,15 +93,14 @@ impl StoreUsage {
             title: format!("The store of {what} is {} % full", percent(self.total)),
             reason: format!(
                 "Its budget is {} (--store-mib). From 75 % on, new {what} are refused, first those of whoever has most. \
-                 Running tasks are not affected.{}",
+                 Running tasks are not affected.{named}",
                 bytes(self.budget),
-                named.unwrap_or_default()
             ),
             remedy: remedy(largest.first().map_or("", |(owner, _)| owner)),
         })
     }
 
-    fn of(&self, owner: &str) -> u64 {
+    fn used_by(&self, owner: &str) -> u64 {
         self.owners.get(owner).copied().unwrap_or(0)
     }
 }
@@ -112,7 +113,7 @@ mod tests {
         while usage.admit(owner, 1).is_ok() {
             usage.change(owner, 0, 1, Wall(7));
         }
-        usage.of(owner)
+        usage.used_by(owner)
     }
 
     #[test]

@@ -33,7 +33,7 @@ struct Tree {
 }
 
 impl Tree {
-    fn do_it(&mut self, session: u64, request: &Request) -> Answer {
+    fn apply(&mut self, session: u64, request: &Request) -> Answer {
         match request {
             Request::Create { path, data, mode } => {
                 if let Some(why) = &self.delay {
@@ -114,7 +114,7 @@ impl Member {
     /// One request reaches the tree; its answer comes back or not.
     fn step(&mut self, tree: &mut Tree, answered: bool) -> bool {
         let Some((ticket, request)) = self.asked.pop_front() else { return false };
-        let answer = tree.do_it(self.session, &request);
+        let answer = tree.apply(self.session, &request);
         if answered {
             self.give(Input::Answered(ticket, answer));
         }
@@ -239,7 +239,7 @@ fn a_list_that_comes_twice_is_read_once() {
         (1, 5),
         (1, 5),
     ];
-    live_through(choices.to_vec()).unwrap();
+    run_faults(choices.to_vec()).unwrap();
 }
 
 #[test]
@@ -516,7 +516,7 @@ fn a_candidate_that_is_delayed_stands_in_line_later() {
 
 /// Whatever is lost, expires or stalls: what a leader was told is written stays in the log, in order, and nobody writes
 /// behind a higher epoch.
-fn live_through(choices: Vec<(usize, u8)>) -> Result<(), TestCaseError> {
+fn run_faults(choices: Vec<(usize, u8)>) -> Result<(), TestCaseError> {
     let mut tree = Tree::default();
     let mut members: Vec<Member> = (1..=3).map(Member::new).collect();
     let mut written: Vec<(u64, Author)> = Vec::new();
@@ -587,6 +587,6 @@ proptest! {
 
     #[test]
     fn no_entry_that_counts_is_ever_lost(choices in prop::collection::vec((0_usize..3, 0_u8..20), 1..400)) {
-        live_through(choices)?;
+        run_faults(choices)?;
     }
 }
