@@ -16,6 +16,7 @@ use crate::{
 use anyhow::{Result, bail};
 use clap::Args;
 use marathon_lite_api::deployments::DeploymentStatus;
+use proffer_client::outage::Outage;
 use proto_types::{refusal_code::RefusalCode, wording::span};
 use std::{process::ExitCode, time::Duration};
 use tokio::time::{Instant, sleep, timeout};
@@ -226,14 +227,13 @@ async fn poll(
     outage_timeout: Duration,
 ) -> Result<()> {
     let mut failure: Option<String> = None;
-    let mut away_since: Option<Instant> = None;
+    let mut outage = Outage::up_to(outage_timeout);
     loop {
         let status: DeploymentStatus = match marathon.get(format!("deployments/{id}")).await {
             Ok(status) => status,
             Err(Refusal::NotFound(_)) => bail!("the result of deployment {id} is no longer known"),
             Err(error) if error.is_passing() => {
-                let now = Instant::now();
-                if now - *away_since.get_or_insert(now) >= outage_timeout {
+                if !outage.allows_retry(Instant::now().into_std()) {
                     // The cause decides the exit code.
                     let gave_up = format!("{}; gave up after {}", continues(id), span(outage_timeout));
                     return Err(anyhow::Error::from(error).context(gave_up));
@@ -247,7 +247,7 @@ async fn poll(
             }
             Err(error) => return Err(error.into()),
         };
-        away_since = None;
+        outage.end();
         for line in notes::unprinted(status.notes()) {
             shown.line(&line);
         }
