@@ -429,12 +429,14 @@ const TEMPORARY_MARK: &str = "; try again later";
 
 impl Refusal {
     /// A conflict that is expected to end by itself.
+    #[doc(hidden)]
     #[must_use]
     pub fn temporary(cause: impl std::fmt::Display) -> Self {
         Self::Conflict(format!("{cause}{TEMPORARY_MARK}"))
     }
 
     /// Whether the same call may succeed later, although nobody has changed anything.
+    #[doc(hidden)]
     #[must_use]
     pub fn is_temporary(&self) -> bool {
         matches!(self, Self::Conflict(message) if message.ends_with(TEMPORARY_MARK))
