@@ -13,7 +13,11 @@ impl Scheduler for Hello {
                 context.launch(offer, [hello]);
                 context.suppress();
             }
-            None => offers.iter().for_each(|offer| context.decline(offer)),
+            None => {
+                for offer in &offers {
+                    context.decline(offer);
+                }
+            }
         }
     }
 
