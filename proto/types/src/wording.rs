@@ -29,7 +29,7 @@ pub fn bytes(bytes: u64) -> String {
     let power = bytes.max(1).ilog2() / 10;
     let tenths = u128::from(bytes) * 10 / (1 << (10 * power));
     let unit = UNITS[power as usize];
-    match tenths < 100 && tenths % 10 != 0 {
+    match tenths < 100 && !tenths.is_multiple_of(10) {
         true => format!("{}.{} {unit}", tenths / 10, tenths % 10),
         false => format!("{} {unit}", tenths / 10),
     }

@@ -50,7 +50,7 @@ impl Master {
             let Some(agent) = self.agents.get(id) else { continue };
             let notice =
                 AgentNotice::new(id.clone(), Arc::clone(&agent.info), agent.duty.drain(), agent.unavailability);
-            weight = weight + notice.weight();
+            weight += notice.weight();
             after = after.max(agent.written);
             if weight > BATCH_MAX && !notices.is_empty() {
                 let full = AgentNotices::new(take(&mut notices), take(&mut snapshot));

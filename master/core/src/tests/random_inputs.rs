@@ -482,7 +482,7 @@ impl Actors {
         if !old.may_become(state) || !self.agents[*agent].1 {
             return;
         }
-        *sequence = *sequence + 1;
+        *sequence += 1;
         *old = state;
         let agent = self.agents[*agent].0.clone();
         let key = key.clone();

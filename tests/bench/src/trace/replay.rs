@@ -90,7 +90,7 @@ pub(super) fn run(workload: &Workload, rules: Rules) -> Result<Outcome> {
         }
         while let Some(job) = coming.next_if(|job| job.submitted <= replay.now) {
             replay.command(Command::Submit { user: format!("user{}", job.user), spec: Box::new(spec(job)) });
-            submitted = submitted + 1;
+            submitted += 1;
             last_event = replay.now;
         }
         replay.inputs.push_back(Input::Tick);

@@ -70,8 +70,8 @@ impl Input {
     pub(super) fn take(&mut self, rank: usize) -> Option<Vec<u8>> {
         let next = self.next.get_mut(&rank)?;
         let chunk = self.chunks.get_mut(*next - self.first).map(|(chunk, readers)| {
-            *next = *next + 1;
-            *readers = *readers - 1;
+            *next += 1;
+            *readers -= 1;
             chunk.clone()
         });
         self.waiting.extend(chunk.is_none().then_some(rank));

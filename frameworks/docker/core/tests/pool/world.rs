@@ -136,8 +136,8 @@ impl World {
             self.actions += 1;
             match effect {
                 Effect::Commit(_, writes) => {
-                    self.commits = self.commits + 1;
-                    self.writes = self.writes + writes.len();
+                    self.commits += 1;
+                    self.writes += writes.len();
                     for write in writes {
                         match write.value {
                             Some(value) => self.store.insert(write.key, value),

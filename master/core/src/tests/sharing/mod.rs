@@ -340,8 +340,8 @@ impl Cluster {
 
 impl Workload {
     fn next_task(&mut self) -> Arc<TaskInfo> {
-        self.started = self.started + 1;
-        self.demand.count = self.demand.count - 1;
+        self.started += 1;
+        self.demand.count -= 1;
         let mut info = TaskInfo::clone(&task(&format!("t{}", self.started), "cpus:1"));
         info.resources =
             self.demand.resources.iter().map(|(name, amount)| Resource::scalar(name.clone(), *amount)).collect();

@@ -92,12 +92,12 @@ impl Units {
             return "0".to_owned();
         }
         if let Self::Fixed(wanted) = self {
-            amount = amount * 1024_f64.powi(unit as i32 - wanted as i32);
+            amount *= 1024_f64.powi(unit as i32 - wanted as i32);
             unit = wanted;
         }
         while self == Self::Exact && amount >= 1024.0 && amount % 512.0 == 0.0 && unit + 1 < UNITS.len() {
-            amount = amount / 1024.0;
-            unit = unit + 1;
+            amount /= 1024.0;
+            unit += 1;
         }
         let decimals = if amount.fract() == 0.0 { 0 } else { 2 };
         format!("{amount:.decimals$}{}", UNITS[unit])
