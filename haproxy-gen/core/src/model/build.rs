@@ -14,7 +14,7 @@ use super::{
     servers::{ServerSettings, servers_of},
 };
 use crate::{
-    labels::{Balance, BindAddress, Effect, Mode, PortLabels, parse, shown},
+    labels::{Balance, BindAddress, Effect, Mode, PortLabels, Remedy, parse, shown},
     source::{App, Apps},
 };
 use ipnet::IpNet;
@@ -114,7 +114,7 @@ fn admit(
     // Its clients also reach it on ports 80 and 443, but not on the load balancer's other ports.
     let is_internal = options.reserved_ports.contains(&port) && !matches!(port, 80 | 443);
     let needs_port = choice.labels.vhosts.is_empty() || on_port.contains(&choice.name(port)) || is_internal;
-    let fatal = conflict.clone().filter(|_| needs_port).map(|(why, remedy)| (choice.port_label(), why, remedy));
+    let fatal = conflict.clone().filter(|_| needs_port).map(|(why, remedy)| (choice.port_label(), why, remedy.into()));
     if let Some((label, why, remedy)) = refusal(choice, port, options).or(fatal) {
         reports.push(choice.report(&label, why, remedy));
         return None;
@@ -191,7 +191,7 @@ impl SelectedPort<'_> {
         if self.labels.port.is_some() { format!("HAPROXY_{}_PORT", self.index) } else { "servicePort".to_owned() }
     }
 
-    fn report(&self, label: &str, why: String, remedy: &str) -> Report {
+    fn report(&self, label: &str, why: String, remedy: impl Into<Remedy>) -> Report {
         Report {
             app: self.app().id.clone(),
             port: Some(self.index),
@@ -309,25 +309,29 @@ fn conflict(
 }
 
 /// Why a port cannot be served as it is asked for: label, reason and remedy.
-fn refusal(choice: &SelectedPort<'_>, port: u16, options: &Options) -> Option<(String, String, &'static str)> {
+fn refusal(choice: &SelectedPort<'_>, port: u16, options: &Options) -> Option<(String, String, Remedy)> {
     let label = |name: &str| format!("HAPROXY_{}_{name}", choice.index);
     if choice.labels.auth.is_some() && choice.mode() == Mode::Tcp {
         let why = "passwords do not work in mode tcp".to_owned();
-        return Some((label("AUTH"), why, "set the port's MODE to http, or give it a VHOST"));
+        return Some((label("AUTH"), why, "set the port's MODE to http, or give it a VHOST".into()));
     }
     if choice.labels.upstream.protocol.is_some() && choice.mode() == Mode::Tcp {
         let why = "a protocol cannot be chosen in mode tcp".to_owned();
-        return Some((label("BACKEND_PROTOCOL"), why, "remove this label, or the port's MODE"));
+        return Some((
+            label("BACKEND_PROTOCOL"),
+            why,
+            Remedy::RemoveLabel("remove this label, or the port's MODE".to_owned()),
+        ));
     }
     if let Some(complaint) = options.refused.get(&choice.name(port)) {
         let why = format!("HAProxy rejects the configuration from these labels: {}", shown(complaint));
-        return Some((label("*"), why, "check the labels of this port; haproxy-gen retries when they change"));
+        return Some((label("*"), why, "check the labels of this port; haproxy-gen retries when they change".into()));
     }
     let (files, fault) = certificates_of(&choice.app().id, choice.index, choice.labels, options);
     let certificate = fault.filter(|_| files.is_empty());
     let other = first_fault(&choice.labels.bind_files, &options.unusable_certificates);
     let (name, why) = certificate.map(|why| ("SSL_CERT", why)).or(other.map(|why| ("BIND_OPTIONS", why)))?;
-    Some((label(name), why, "put a valid file there"))
+    Some((label(name), why, "put a valid file there".into()))
 }
 
 fn serve(

@@ -208,6 +208,7 @@ fn a_backend_protocol_needs_mode_http() {
     assert_eq!(grpc.model.services["a_1"].mode, Mode::Http);
     let tcp = checked(json!({"HAPROXY_0_BACKEND_PROTOCOL": "grpc", "HAPROXY_0_MODE": "tcp"}), json!([]));
     assert_eq!((tcp.model.services.len(), tcp.reports[0].label.as_str()), (0, "HAPROXY_0_BACKEND_PROTOCOL"));
+    assert!(matches!(tcp.reports[0].remedy, crate::labels::Remedy::RemoveLabel(_)));
 }
 
 #[test]
