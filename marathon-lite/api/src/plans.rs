@@ -103,23 +103,21 @@ impl PlannedChange {
     }
 
     /// The present definition, if it is that of an app or pod.
-    #[must_use]
-    pub fn definition_before(&self) -> Option<Definition> {
-        self.read(self.before.as_ref()?)
+    pub fn definition_before(&self) -> serde_json::Result<Option<Definition>> {
+        self.read(self.before.as_ref())
     }
 
     /// The planned definition, if it is that of an app or pod.
-    #[must_use]
-    pub fn definition_after(&self) -> Option<Definition> {
-        self.read(self.after.as_ref()?)
+    pub fn definition_after(&self) -> serde_json::Result<Option<Definition>> {
+        self.read(self.after.as_ref())
     }
 
-    fn read(&self, definition: &Value) -> Option<Definition> {
-        match self.subject()? {
-            (Kind::App, _) => App::deserialize(definition).ok().map(Definition::from),
-            (Kind::Pod, _) => Pod::deserialize(definition).ok().map(Definition::from),
-            (Kind::Group, _) => None,
-        }
+    fn read(&self, definition: Option<&Value>) -> serde_json::Result<Option<Definition>> {
+        Ok(match (self.subject(), definition) {
+            (Some((Kind::App, _)), Some(app)) => Some(App::deserialize(app)?.into()),
+            (Some((Kind::Pod, _)), Some(pod)) => Some(Pod::deserialize(pod)?.into()),
+            _ => None,
+        })
     }
 }
 

@@ -133,14 +133,11 @@ async fn history(marathon: &Marathon, kind: Kind, id: &Id) -> Result<History, Re
 
 /// The versions whose deployments have failed.
 async fn failed_versions(marathon: &Marathon) -> Result<BTreeSet<String>, Refusal> {
-    let ended: Vec<DeploymentStatus> = match marathon.fetch(Request::get("deployments").with("ended", true)).await {
-        // A real Marathon ignores the flag, and lists its running deployments, which have no state.
-        Err(Refusal::Unreadable { .. }) => Vec::new(),
-        answer => answer?,
-    };
+    let ended: Vec<Value> = marathon.fetch(Request::get("deployments").with("ended", true)).await?;
     let mut versions = BTreeSet::new();
     for status in ended {
-        if let DeploymentStatus::Failed(failed) = status {
+        // A real Marathon ignores the flag, and lists its running deployments, which have no state.
+        if let Ok(DeploymentStatus::Failed(failed)) = serde_json::from_value(status) {
             versions.insert(failed.version);
         }
     }

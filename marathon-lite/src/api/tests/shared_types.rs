@@ -132,6 +132,6 @@ async fn the_server_reads_the_requests_of_clients() {
     let got = world.send(Method::PUT, "/v2/apply?dryRun=true", &[], &json!(request).to_string()).await;
     let plan = ApplyPlan::deserialize(got.json()).unwrap();
     assert_eq!(plan.named.unwrap(), ["/job", "/shop/cache"]);
-    let planned = plan.changes.iter().filter_map(|change| change.definition_after());
+    let planned = plan.changes.iter().filter_map(|change| change.definition_after().unwrap());
     assert_eq!(Vec::from_iter(planned.map(|definition| definition.is_pod())), [false, false, true]);
 }

@@ -31,7 +31,7 @@ pub(super) async fn add(Described { change, id, fields }: Described) -> Result<E
     let marathon = change.wait.marathon.client()?;
     let planned = check(&marathon, app.clone().into()).await?;
     // The id may have belonged to somebody else's app.
-    let volumes = VolumePlan::new(&planned.changes);
+    let volumes = VolumePlan::new(&planned.changes)?;
     if !volumes.is_empty()
         && let Some(note) = volumes.describe(&id.to_string(), crate::volume::apps::read(&marathon).await?.as_ref())
     {

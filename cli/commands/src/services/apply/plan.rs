@@ -49,7 +49,7 @@ pub(crate) async fn changes_with_volumes(
     planned: &[PlannedChange],
 ) -> Result<Vec<Change>, Refusal> {
     let mut changes = changes(planned);
-    let volumes = VolumePlan::new(planned);
+    let volumes = VolumePlan::new(planned)?;
     if !volumes.is_empty() {
         let known = apps::read(marathon).await?;
         for change in &mut changes {
@@ -68,7 +68,7 @@ impl Change {
     fn of(planned: &PlannedChange) -> Option<Self> {
         let (what, id) = planned.subject()?;
         let (kind, details) = match (&planned.before, &planned.after) {
-            (None, _) => (Kind::New, Vec::from_iter(planned.definition_after().as_ref().map(instances))),
+            (None, _) => (Kind::New, Vec::from_iter(planned.definition_after().ok().flatten().as_ref().map(instances))),
             (_, None) => (Kind::Removed, Vec::new()),
             (Some(before), Some(after)) => {
                 let details = differences(before, after);

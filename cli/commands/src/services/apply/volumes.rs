@@ -1,5 +1,6 @@
 //! Says what planned changes mean for the data in persistent volumes.
 
+use crate::services::refusal::Refusal;
 use marathon_lite_api::{
     Definition,
     plans::PlannedChange,
@@ -15,17 +16,22 @@ pub(crate) struct VolumePlan<'a> {
 }
 
 impl<'a> VolumePlan<'a> {
-    pub(crate) fn new(changes: &'a [PlannedChange]) -> Self {
+    /// Fails for a definition that cannot be read, because the warning about its data would be missing.
+    pub(crate) fn new(changes: &'a [PlannedChange]) -> Result<Self, Refusal> {
+        let unreadable =
+            |error: serde_json::Error| Refusal::Unreadable { route: "apply".to_owned(), why: error.to_string() };
         let mut plan = Self { new: Vec::new(), removed: Vec::new() };
         for change in changes {
             let Some((_, id)) = change.subject() else { continue };
-            match (has_volumes(change.definition_before()), has_volumes(change.definition_after())) {
+            let before = change.definition_before().map_err(unreadable)?;
+            let after = change.definition_after().map_err(unreadable)?;
+            match (has_volumes(before), has_volumes(after)) {
                 (false, true) => plan.new.push(id),
                 (true, false) => plan.removed.push(id),
                 _ => {}
             }
         }
-        plan
+        Ok(plan)
     }
 
     pub(crate) const fn is_empty(&self) -> bool {
@@ -91,7 +97,7 @@ mod tests {
         let volumes = json!({"volumes": [{"persistent": {"size": 100}}]});
         let planned = json!([{"app": "/db", "before": {"container": volumes}}, {"pod": "/pg", "after": volumes}]);
         let planned: Vec<PlannedChange> = serde_json::from_value(planned).unwrap();
-        let plan = VolumePlan::new(&planned);
+        let plan = VolumePlan::new(&planned).unwrap();
         let lines = |earlier_apps| {
             let volume = AppVolume { name: "db.1.0".into(), app: "/db".into(), earlier_apps, ..AppVolume::default() };
             let known = AppVolumes { retention_seconds: 7 * 86_400, volumes: vec![volume] };
