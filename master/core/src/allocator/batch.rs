@@ -8,13 +8,13 @@ use proto_types::{
     weight::{BATCH_MAX, Weigh as _},
 };
 
-/// Offers to one framework that leave as one event.
+/// The offers that one event sends to a framework.
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
     offers: Vec<Offer>,
     details: Vec<OfferDetails>,
     weight: usize,
-    /// The last write about their agents, which they have to wait for.
+    /// The event waits for this log entry, which is the last write about any of the offers' agents.
     after: Option<LogIndex>,
 }
 
@@ -23,7 +23,7 @@ impl Batch {
         self.offers.is_empty()
     }
 
-    /// Adds the offer. Returns the earlier ones if it does not fit beside them.
+    /// Adds the offer. If the batch has no space for it, the earlier offers are returned as a full batch.
     pub(super) fn add(&mut self, offer: &Offer, details: OfferDetails, after: Option<LogIndex>) -> Option<Self> {
         let weight = offer.weight() + details.weight();
         let full = (self.weight + weight > BATCH_MAX && !self.is_empty()).then(|| std::mem::take(self));

@@ -1,4 +1,4 @@
-//! Offers of kept or reserved room: to its own framework, or to tasks that end before it is needed.
+//! Offers kept or reserved room to its own framework, or lends it to tasks that end before it is needed.
 
 use super::search::Candidate;
 use crate::{
@@ -35,7 +35,9 @@ impl Master {
             .find_map(|(framework, demand)| self.backfill_offer((id, agent), &idle, framework, demand))
     }
 
-    /// A gang's room only leaves together. Until it is enough, a scheduler can ask for its parts.
+    /// Whether the earmark's room is offered to its own framework now. A gang's ready room is offered once, until the
+    /// planner marks all of it as ready again. Room that is not ready is only offered to a scheduler that asks for
+    /// parts.
     fn goes_to_owner(&self, earmark: &Earmark) -> bool {
         let Some(waiting) = self.planner.demand_of(earmark) else { return true };
         match earmark.is_ready() {
@@ -48,7 +50,7 @@ impl Master {
 
     fn offer_to_owner(&self, agent: &Agent, earmarks: &[(EarmarkId, &Earmark)]) -> Option<(Candidate, KeptParts)> {
         let Earmark { framework, role, .. } = earmarks[0].1;
-        // The free rest has the ports, and lets a task be larger than its demand said.
+        // The offer includes the agent's free resources, because a task may need ports, or more than its demand said.
         let room = self.as_cluster().room(role);
         let mut resources = room
             .beside_guarantees(agent, role, self.as_cluster().usable_on(agent, &agent.free, framework, role))
@@ -75,7 +77,8 @@ impl Master {
         let time = waiting.demand.time_limit?.saturating_add(ANSWER_TIME);
         let can_wait = |(id, earmark): &&(EarmarkId, &Earmark)| {
             !waiting.earmarks.contains(id)
-                // A framework has one filter for each agent, so its own room and lent room could alternate without pause.
+                // A framework has only one filter for each agent. Without this wait, it could be offered its own room
+                // and lent room in turns for ever.
                 && (earmark.framework != *framework || self.now.monotonic.since(earmark.offered_at) >= REPEAT_EVERY)
                 && self.planner.demand_of(earmark).is_none_or(|lender| !lender.delayed_by.contains(framework))
                 && (self.roles.reclaimable(role).is_some() || self.roles.reclaimable(&earmark.role).is_none())

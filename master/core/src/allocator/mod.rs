@@ -1,9 +1,9 @@
-//! Allocation: which framework is offered which resources.
+//! The allocator decides which framework is offered which resources.
 //!
-//! A round looks at the agents that changed. It looks at other agents only for frameworks that want offers again, and for
-//! roles whose room has grown. The allocator remembers every refusal until its cause ends, so an idle round costs nothing
-//! and a framework that refuses an agent costs one bit. A set of such bits contains the entry of a role only if it contains
-//! all active frameworks below that role.
+//! A round looks at the agents that have changed. It looks at other agents only for frameworks that want offers again,
+//! and for roles whose headroom has grown. The allocator remembers every refusal until its cause ends, so an idle round
+//! costs nothing. A refusal is one bit in a set of [`Slots`]. Such a set contains the slot of a role only if it
+//! contains all active frameworks below that role.
 
 mod batch;
 mod kept;
@@ -30,7 +30,7 @@ use waiting::Waiting;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RoundReport {
     pub agents: usize,
-    /// Frameworks that wanted offers anew.
+    /// How many frameworks wanted offers again.
     pub frameworks: usize,
     pub offers: usize,
 }
@@ -38,23 +38,24 @@ pub struct RoundReport {
 /// What earlier rounds found out. Each agent keeps its own [`Refusals`].
 #[derive(Debug, Default)]
 pub(crate) struct Allocator {
-    /// Frameworks that cannot get an offer of any agent: they have no credit or no room, or let offers expire.
+    /// The frameworks that cannot get an offer of any agent, because they lack credit, headroom or budget, or have let
+    /// offers expire.
     parked: Slots,
     waiting: Waiting,
     /// The unreserved free resources of the cluster after the last round.
     free: Quantities,
-    /// [`crate::roles::Roles::need_changes`] before the last round.
+    /// The value of [`crate::roles::Roles::need_changes`] before the last round made its ordinary offers.
     need_changes: u64,
 }
 
 impl Allocator {
-    /// Whether a role waits because of guarantees, and these may leave more to it than in the last round.
+    /// Whether a role waits because of other roles' guarantees, and its headroom may have grown since the last round.
     pub(crate) fn may_have_more_headroom(&self, master: &Master) -> bool {
         !self.waiting.behind_guarantees.is_empty()
             && (self.need_changes != master.roles.need_changes() || !master.agents.free.fits_in(&self.free))
     }
 
-    /// Takes out the starved frameworks of these roles for which there is enough room now.
+    /// Removes and returns the starved frameworks of these roles that have enough headroom now.
     fn take_unblocked(&mut self, master: &Master, roles: &BTreeSet<Role>) -> Vec<(FrameworkId, Slot)> {
         let mut woken = Vec::new();
         for role in roles {
@@ -70,8 +71,8 @@ impl Allocator {
         woken
     }
 
-    /// Guarantees leave more room in the middle of a round. Starved frameworks take part in the rest of it, and the next
-    /// round offers them the other agents.
+    /// An offer has reduced an unmet guarantee during a round. The frameworks that are no longer starved take part in
+    /// the rest of this round, and the next round offers them the other agents.
     fn wake_behind_guarantees(&mut self, master: &mut Master) {
         let roles = self.waiting.behind_guarantees.clone();
         for (id, slot) in self.take_unblocked(master, &roles) {
@@ -107,7 +108,7 @@ impl Master {
         }
     }
 
-    /// Nobody hoards: what was held too long goes to others first.
+    /// Rescinds the offer and pauses its framework, so that other frameworks get the resources first.
     pub(crate) fn on_offer_expired(&mut self, id: &OfferId, expired: Monotonic) {
         let Some(offer) = self.offers.get(id).cloned() else { return };
         self.rescind([id.clone()]);

@@ -1,4 +1,4 @@
-//! Which agents a round looks at, and in which order.
+//! Runs one round of allocation, and decides which agents it looks at in which order.
 
 use super::{Allocator, RoundReport, search::Candidate};
 use crate::demands::launches::KeptParts;
@@ -13,7 +13,7 @@ use std::{
 pub(super) struct Round<'a> {
     master: &'a mut Master,
     allocator: &'a mut Allocator,
-    /// Frameworks that may take offers of unchanged agents, with their entries in the ranking.
+    /// The frameworks that may take offers of unchanged agents, each with its slots in the ranking.
     wanting: BTreeMap<FrameworkId, Vec<Slot>>,
     /// The frameworks that got offers, in the order of their first ones.
     served: Vec<FrameworkId>,
@@ -46,7 +46,8 @@ impl<'a> Round<'a> {
         round.report
     }
 
-    /// Returns the waiting roles whose room may have grown. Their frameworks want offers unless they are still starved.
+    /// Returns the waiting roles whose headroom may have grown. Their frameworks want offers unless they are still
+    /// starved.
     fn review_headroom(&mut self) -> BTreeSet<Role> {
         let mut roles = self.allocator.waiting.among(&self.master.roles.take_relaxed());
         let master = &*self.master;
@@ -79,8 +80,8 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Offers the unchanged agents. A framework that let its offers expire gets one at a time. It starts after the agent
-    /// that it was offered last, so that each agent has its turn: only one of them may be of use to it.
+    /// Offers the unchanged agents. A framework that has let its offers expire gets only one offer at a time. Its
+    /// search begins after the agent of its last expired offer, because it may be able to use only one of the agents.
     fn serve_wanting(&mut self, changed: &BTreeMap<AgentId, Handle>) {
         let mut taking = Vec::new();
         let mut later = BTreeSet::new();
@@ -144,7 +145,7 @@ impl<'a> Round<'a> {
             agent.refusals = refusals;
         }
         self.master.agents.dirty.remove(id);
-        // At the end of a large round, the agent would no longer be in the processor's cache.
+        // The agent's change is published now, while the agent is still in the processor's cache.
         self.master.publish_agents();
     }
 
@@ -197,7 +198,7 @@ impl<'a> Round<'a> {
         self.report.offers += 1;
     }
 
-    /// Shows the offer, and adds it to its framework's batch. A full batch leaves at once.
+    /// Publishes the offer, and adds it to its framework's batch. A full batch is sent at once.
     fn announce(&mut self, offer: Arc<Offer>, details: OfferDetails, after: Option<LogIndex>) {
         let Some(framework) = self.master.frameworks.change_unseen(&offer.framework) else { return };
         if framework.batch.is_empty() {
@@ -210,8 +211,8 @@ impl<'a> Round<'a> {
     }
 }
 
-/// Whether the offer has resources that are reserved for a role above. They fill a guarantee without using unreserved
-/// resources, so this is the only kind of offer that leaves more room to other roles.
+/// Whether the offer has resources that are reserved for a role above its own. They count towards a guarantee without
+/// using unreserved resources, so only this kind of offer gives other roles more headroom.
 fn has_inherited_reservation(offer: &Offer) -> bool {
     offer.resources.iter().filter_map(|resource| resource.kind.reservation.as_ref()).any(|of| of.role != offer.role)
 }

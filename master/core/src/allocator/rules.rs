@@ -1,4 +1,4 @@
-//! What one framework may be offered of one agent.
+//! Decides which of an agent's free resources a framework may be offered.
 
 use crate::{
     Master,
@@ -8,7 +8,7 @@ use crate::{
 };
 use proto_types::{FrameworkId, ResourceName, Resources, Role, Scalar, resources::Limits, time::Monotonic};
 
-/// Less than both of these is not worth an offer (Mesos's `--min_allocatable_resources`).
+/// Resources below both of these amounts are not worth an offer. Mesos calls this `--min_allocatable_resources`.
 const CPUS_MIN: Scalar = Scalar::from_milli(10);
 const MEM_MIN: Scalar = Scalar::from_units(32);
 
@@ -19,16 +19,16 @@ pub(crate) enum WhyNot {
     Condition,
     /// Another framework has reserved the agent for a period.
     Reserved,
-    /// Everything usable is too little for the framework's or the master's minimum.
+    /// The usable resources are below the framework's minimum, or the master's.
     TooLittle,
-    /// The role's limit leaves too little of it.
+    /// The role's limit leaves too little of the agent's free resources.
     Limit,
-    /// What is kept free for the guarantees of other roles leaves too little of it.
+    /// The guarantees of other roles leave too little of the agent's free resources.
     Guaranteed,
-    /// The framework refused as much or more of the agent.
+    /// The framework has declined these resources of the agent, or more.
     Filtered {
         until: Monotonic,
-        /// Its scheduler did not refuse it: it let the offer expire.
+        /// Whether the scheduler let the offer expire instead of declining it.
         ignored: bool,
     },
     /// The framework holds as many offers as it can take.
@@ -38,12 +38,12 @@ pub(crate) enum WhyNot {
     Budget,
 }
 
-/// How much more of what is for everybody a role may be offered.
+/// How many more unreserved resources a role may be offered.
 #[derive(Debug, Default)]
 pub(crate) struct Headroom {
-    /// By its limit and those above it.
+    /// The limits of the role and of the roles above it leave this much.
     pub(crate) limit: Limits,
-    /// So that what is guaranteed to others stays free.
+    /// The unmet guarantees of other roles leave this much.
     pub(crate) spare: Limits,
     /// Whether the role is reclaimable, and so may use the room in which guarantees are placed.
     pub(crate) borrows: bool,
@@ -55,12 +55,12 @@ impl Headroom {
         if self.borrows { free } else { agent.without_guarantees(free, role) }.shrunk_to(&self.spare)
     }
 
-    /// The lower of both bounds. None if the name is unbounded.
+    /// The lower of both bounds. Returns `None` if the resource is unbounded.
     pub(super) fn get(&self, name: &ResourceName) -> Option<Scalar> {
         self.limit.get(name).into_iter().chain(self.spare.get(name)).min()
     }
 
-    /// Whether there is room for more than this amount.
+    /// Whether the headroom is larger than this amount.
     pub(super) fn exceeds(&self, name: &ResourceName, amount: Scalar) -> bool {
         self.get(name).is_none_or(|bound| bound > amount)
     }
@@ -77,7 +77,7 @@ impl Headroom {
 }
 
 impl Cluster<'_> {
-    /// How much more of what is for everybody the role may be offered.
+    /// How many more unreserved resources the role may be offered.
     pub(crate) fn room(self, role: &Role) -> Headroom {
         let borrows = self.roles.has_guarantees() && self.roles.reclaimable(role).is_some();
         if self.roles.has_no_bounds(role) {
@@ -95,7 +95,7 @@ impl Cluster<'_> {
 }
 
 impl Master {
-    /// Whether the role's room is too small for an offer to the framework, whatever is free on an agent.
+    /// Whether the role's headroom is too small for an offer to the framework, however much an agent has free.
     pub(super) fn is_starved(&self, framework: &Framework, role: &Role, room: &Headroom) -> bool {
         !is_enough(framework, role, |name| room.get(name).unwrap_or(Scalar::MAX))
             && !self.roles.may_have_reservations(role)
@@ -111,7 +111,7 @@ fn is_enough(framework: &Framework, role: &Role, amount: impl Fn(&ResourceName) 
     }
 }
 
-/// What of the agent's free resources the framework would be offered for the role, or why nothing.
+/// Returns the free resources of the agent that the framework would be offered in this role, or why it gets none.
 pub(crate) fn offerable(
     frameworks: &Frameworks,
     agent: &Agent,

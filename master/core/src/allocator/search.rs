@@ -14,7 +14,7 @@ use proto_types::{AgentId, FrameworkId, Resources, Role};
 pub(super) struct Candidate {
     pub(super) role: Role,
     pub(super) framework: FrameworkId,
-    /// The framework's entry in the role.
+    /// The framework's slot in the role's ranking.
     pub(super) slot: Slot,
     pub(super) resources: Resources,
 }
@@ -30,7 +30,7 @@ struct Search<'a> {
 }
 
 impl Allocator {
-    /// The next offer of the agent. None if no framework gets any of its free resources.
+    /// Finds the agent's next offer. Returns `None` if no framework gets any of its free resources.
     pub(super) fn next_candidate(
         &mut self,
         master: &Master,
@@ -49,7 +49,7 @@ impl Allocator {
 }
 
 impl Search<'_> {
-    /// The next member of `parent` whose answer is not known. Advances `position` past it.
+    /// Returns the next member of `parent` that has not refused the agent and is not parked. Moves `position` past it.
     fn next_open(&self, parent: Slot, position: &mut usize) -> Option<Slot> {
         let members = self.ranking.members(parent);
         let found = members.first_outside(*position, [&self.refusals.slots, self.parked])?;
@@ -57,7 +57,7 @@ impl Search<'_> {
         Some(members.order()[found])
     }
 
-    /// The first candidate below an entry. If there is none, later searches skip the entry.
+    /// Returns the first candidate below a slot. If there is none, later searches may skip the slot.
     fn below(&mut self, slot: Slot) -> Option<Candidate> {
         let candidate = match self.ranking.member(slot) {
             Member::FrameworksOf(role) => {
@@ -90,7 +90,8 @@ impl Search<'_> {
         None
     }
 
-    /// `may_wait` stays true until the agent is noted as waiting for room.
+    /// `may_wait` says whether the headroom cuts the agent's free resources. It becomes false once the agent is
+    /// recorded as waiting for more headroom, so that this happens only once.
     fn among_frameworks(
         &mut self,
         role: &Role,

@@ -1,4 +1,4 @@
-//! The frameworks that are known not to get the free resources of one agent, so that no round asks them twice.
+//! Remembers which frameworks get no offer of an agent's free resources, so that later rounds skip them.
 
 use super::{Headroom, waiting::Waiting};
 use crate::{
@@ -8,14 +8,14 @@ use crate::{
 use proto_types::{AgentId, FrameworkId, Resources, Role, resources::Limits};
 use std::collections::BTreeMap;
 
-/// A refusal holds until the free resources change, the framework is activated, its filter ends or its room grows.
+/// A refusal holds until the free resources change, the framework is activated, its filter ends or its headroom grows.
 #[derive(Debug, Default)]
 pub(crate) struct Refusals {
     pub(super) slots: Slots,
     free: Resources,
-    /// How many activations of the ranking are taken into account.
+    /// How many activations the ranking had counted at the last update.
     activations: u64,
-    /// The refusals in these roles hold only while the role's room stays within these bounds.
+    /// The refusals in each of these roles hold only while its headroom stays within these bounds.
     bounds: BTreeMap<Role, Limits>,
 }
 
@@ -58,7 +58,7 @@ impl Refusals {
         });
     }
 
-    /// Notes that a framework of the role would get an offer if the role had more room.
+    /// Records that a framework of the role would get an offer if the role had more headroom.
     pub(super) fn wait_for_headroom(&mut self, agent: &AgentId, role: &Role, room: &Headroom, waiting: &mut Waiting) {
         let bounds = self.bounds.entry(role.clone()).or_default();
         waiting.remove_agent(role, agent, bounds);

@@ -1,4 +1,4 @@
-//! Offers that were not made because a role had too little room. When the room grows, only these are tried again.
+//! Remembers the agents and frameworks that wait for a role's headroom. When it grows, only these are tried again.
 
 use super::Headroom;
 use crate::roles::RelaxedLimits;
@@ -11,15 +11,15 @@ use std::{
 #[derive(Debug, Default)]
 pub(super) struct Waiting {
     roles: BTreeMap<Role, Waiters>,
-    /// Those of them whose room depends on the guarantees of other roles.
+    /// The waiting roles whose headroom depends on the guarantees of other roles.
     pub(super) behind_guarantees: BTreeSet<Role>,
 }
 
 #[derive(Debug, Default)]
 struct Waiters {
-    /// Agents to try again when the room for a resource exceeds an amount.
+    /// Each agent is tried again when the headroom for the resource exceeds its amount.
     agents: BTreeMap<ResourceName, BTreeSet<(Scalar, AgentId)>>,
-    /// Frameworks for which the room is too small on any agent.
+    /// The frameworks for which the headroom is too small on any agent.
     starved: BTreeSet<FrameworkId>,
 }
 
@@ -41,7 +41,7 @@ impl Waiting {
         }
     }
 
-    /// The agent waits until the role's room exceeds one of the bounds.
+    /// The agent waits until the role's headroom exceeds one of the bounds.
     pub(super) fn add_agent(&mut self, role: &Role, room: &Headroom, agent: &AgentId, bounds: &Limits) {
         let waiters = self.waiters(role, room);
         for (name, bound) in bounds.iter() {
@@ -77,7 +77,7 @@ impl Waiting {
         roles
     }
 
-    /// Notes the role's new room, and keeps only the frameworks that are still starved.
+    /// Records the role's new headroom, and keeps only the frameworks that are still starved.
     pub(super) fn review(&mut self, role: &Role, room: &Headroom, is_starved: impl FnMut(&FrameworkId) -> bool) {
         self.behind_guarantees.remove(role);
         let waiters = self.waiters(role, room);
@@ -87,7 +87,7 @@ impl Waiting {
         }
     }
 
-    /// Takes out an agent of which the role may get more with this room than when it was tried last.
+    /// Removes and returns an agent of which the role may now get more than at the last attempt.
     pub(super) fn pop_agent(&mut self, role: &Role, room: &Headroom) -> Option<AgentId> {
         self.roles.get(role)?;
         let mut lists = self.waiters(role, room).agents.iter_mut();

@@ -49,7 +49,7 @@ impl Master {
         self.plan(|planner, _| planner.retry_earmarks());
     }
 
-    /// Brings the facts up to date that change with time alone.
+    /// Updates the facts that change with time alone.
     fn update_planner(&mut self) {
         self.plan(Planner::forget_unrepeated_demands);
         if self.planner.has_period_changed(self.now.wall) {

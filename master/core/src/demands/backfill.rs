@@ -19,7 +19,7 @@ use proto_types::{
     wording::span,
 };
 
-/// Each agent's kept room is tried for this many demands, the shortest first.
+/// An agent's kept room is offered to at most this many borrowing demands. The shortest tasks come first.
 const BACKFILL_MAX: usize = 32;
 
 impl Planner {
@@ -90,8 +90,8 @@ impl Planner {
         self.delaying_periods.contains(framework)
     }
 
-    /// Records whom the framework has delayed. It could otherwise borrow room with a short limit and keep it, again and
-    /// again.
+    /// Records which demands and periods the framework has delayed by raising a time limit. It could otherwise keep
+    /// borrowing room with a short limit, and then raise that limit.
     pub(crate) fn note_longer_time_limit(
         &mut self,
         cluster: Cluster<'_>,
@@ -110,7 +110,7 @@ impl Planner {
         Vec::new()
     }
 
-    /// Refuses a task that could still run when the demand for which its room is kept can start.
+    /// Refuses a task in lent room if it could still be running when the lender needs that room.
     pub(crate) fn check_backfill(
         &self,
         cluster: Cluster<'_>,

@@ -12,18 +12,18 @@ use crate::{agents::Agent, state::cluster::Cluster};
 use proto_types::{AgentId, resources::Quantities};
 use std::collections::BTreeSet;
 
-/// What an agent's tasks use, divided by whether waiting for them helps.
+/// What an agent's tasks use, grouped by how their room can become free.
 #[derive(Debug, Default)]
 pub(super) struct Occupancy {
-    /// Tasks that keep their places.
+    /// Services keep their places, so waiting for them does not help.
     services: Quantities,
-    /// Other tasks that may never end, as far as their age tells.
+    /// Tasks without a time limit that have outlasted [`crate::Config::keep_room_for`]. They may never end.
     pub(super) old: Quantities,
     /// Workers of pools that are above their share. They end on request.
     releasable: Quantities,
     /// Workers of pools that are within their share. Nobody asks for them, and they may run for as long as their pool.
     workers: Quantities,
-    /// The other tasks of reclaimable roles, and their executors.
+    /// The executors of reclaimable roles, and their tasks that are neither releasable nor stopping.
     reclaimable: Quantities,
     /// The services among the reclaimable tasks.
     reclaimable_services: Quantities,
@@ -35,7 +35,8 @@ pub(super) struct Candidate {
     pub(super) choice: Choice,
     /// How many tasks could ever fit.
     pub(super) most: u32,
-    /// How many tasks fit soon enough.
+    /// How many tasks fit without waiting for old tasks. For a move, it is how many fit soon enough to justify the
+    /// move.
     in_time: u32,
     /// How many tasks fit while the workers of pools keep running.
     beside_workers: u32,
@@ -45,7 +46,7 @@ pub(super) struct Candidate {
     claimed: Quantities,
     unused: Quantities,
     stopping: Quantities,
-    /// What the tasks use that could be asked to end, or killed.
+    /// The room of the tasks that could be asked to end, or be killed.
     victims: Quantities,
     is_avoided: bool,
     wastes_gpus: bool,
@@ -98,7 +99,7 @@ impl Candidate {
     }
 }
 
-/// The largest part of any needed resource that is lacking.
+/// The lack of the scarcest resource, in thousandths of what one task needs of it.
 fn thousandths(lack: &Quantities, need: &Quantities) -> u64 {
     let parts = need.iter().map(|(name, amount)| lack.get(name).milli().saturating_mul(1000).div_ceil(amount.milli()));
     parts.max().unwrap_or(0)
@@ -252,8 +253,8 @@ impl Planner {
         others
     }
 
-    /// Whether the room that a pool collects for a further worker goes to a demand that has less than the pool. Nobody
-    /// asks the pool for workers while it is within its share, so both would otherwise wait beside idle room.
+    /// Whether a pool's earmark for a further worker gives way to the searching demand, which has less than the pool. A
+    /// pool within its share is not asked for workers, so both would otherwise wait beside idle room.
     fn gives_way(&self, pass: &Pass, id: EarmarkId, earmark: &Earmark, search: &Search<'_>, need: &Quantities) -> bool {
         id.priority == Priority::FairShare
             && search.priority == Priority::FairShare

@@ -1,4 +1,4 @@
-//! Handles `SetDemands`, and what new sessions and roles mean for a framework's demands.
+//! Handles `SetDemands`, and updates a framework's demands when its session or its roles change.
 
 use super::{
     Planner,
@@ -105,7 +105,7 @@ impl Planner {
         let mut withdrawn = Vec::new();
         for old in self.demands_of(id) {
             match by_id.get(old.demand.id.as_str()).filter(|(demand, role)| old.continues_as(demand, role)) {
-                // A short launch delay must not waste the room of victims. After a long one, it lapses as unused.
+                // A delayed demand keeps the room for which tasks were killed. If the delay is long, that room lapses.
                 Some((demand, _)) if demand.delayed => {
                     withdrawn.extend(old.earmarks.iter().filter(|id| !self.earmarks[**id].has_killed));
                 }

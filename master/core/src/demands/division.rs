@@ -1,5 +1,5 @@
-//! Divides the cluster by weight down a tree. What a branch does not want goes to the others, and what it keeps at any
-//! share is not there for them.
+//! Divides the cluster by weight down a tree. The share that a branch does not want goes to the others. A branch can
+//! also have a minimum, which it gets whatever its weight is.
 
 use crate::roles::{
     WEIGHT_DEFAULT_MILLI,
@@ -7,9 +7,9 @@ use crate::roles::{
 };
 use proto_types::{ResourceName, Scalar, resources::Quantities};
 
-/// With two scarce resources, each further division at least halves what is left over.
+/// The most repetitions of the division. With two scarce resources, each one at least halves the undivided rest.
 const DIVISIONS_MAX: usize = 8;
-/// Less than this is not divided again.
+/// A smaller rest is not divided again.
 const LEFT_MIN: u128 = WHOLE / 1000;
 /// Shares are rounded, so smaller differences mean nothing.
 pub(super) const ROUNDING: u128 = 10_000;
@@ -27,16 +27,16 @@ struct Branch {
     children: Vec<usize>,
     weight: u128,
     wanted: u128,
-    /// The share of its limit.
+    /// Its limit, as a share of the cluster.
     most: Option<u128>,
-    /// The share of its services, or of what it uses of its guarantee.
+    /// Its minimum, which is the share of its services or of the used part of its guarantee.
     least: u128,
     fair: u128,
 }
 
 struct Leaf {
     branch: usize,
-    /// All that it wants, and the dominant share of that.
+    /// All that the leaf wants. `share` is the dominant share of these amounts.
     amounts: Quantities,
     share: u128,
 }
@@ -55,13 +55,13 @@ impl<'a> Division<'a> {
         index
     }
 
-    /// Adds somebody who wants these amounts in all, or the whole cluster for `None`.
+    /// Adds a leaf that wants these amounts in total. `None` stands for the whole cluster.
     pub(super) fn add_leaf(&mut self, parent: usize, wanted: Option<Quantities>) -> usize {
         let amounts = wanted.unwrap_or_else(|| self.total.clone());
         let branch = self.add_branch(parent, WEIGHT_DEFAULT_MILLI, None);
         let share = dominant(&amounts, self.total);
         self.branches[branch].wanted = share.min(WHOLE);
-        // Whoever has nothing stays below the fair share, even if the others keep the whole cluster.
+        // This minimum keeps a leaf without tasks below its fair share, even if the others keep the whole cluster.
         self.branches[branch].least = 2 * ROUNDING;
         if share > 0 {
             self.leaves.push(Leaf { branch, amounts, share });
@@ -79,7 +79,7 @@ impl<'a> Division<'a> {
         self.branches[branch].fair
     }
 
-    /// The largest fair share among the children. Those that only have what they keep count last.
+    /// The largest fair share among the children. Children that only get their minimum count if there are no others.
     pub(super) fn largest_below(&self, parent: usize) -> u128 {
         let children = self.branches[parent].children.iter().map(|child| &self.branches[*child]);
         children.map(|child| (child.fair > child.least, child.fair)).max().map_or(0, |(_, fair)| fair)
@@ -103,7 +103,8 @@ impl<'a> Division<'a> {
         }
     }
 
-    /// The most modest children go first, so that the others divide what they leave.
+    /// Sums up the wishes and minimums of each branch. The children that want least for their weight are sorted first,
+    /// so that the others can divide what they leave.
     fn sum_and_sort(&mut self) {
         let tree = &mut self.branches;
         for index in (0..tree.len()).rev() {
@@ -121,7 +122,7 @@ impl<'a> Division<'a> {
         }
     }
 
-    /// Children that keep more than their part get that, and the others divide the rest again.
+    /// A child whose minimum exceeds its part gets that minimum, and the other children divide the rest again.
     fn divide_among_children(&mut self, parent: usize) {
         let mut open = self.branches[parent].children.clone();
         let mut rest = self.branches[parent].fair;

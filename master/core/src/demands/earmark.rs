@@ -53,7 +53,7 @@ pub(crate) struct Earmark {
     /// The room that it keeps, without the part that is on offer.
     pub(crate) kept: Resources,
     pub(crate) offer: Option<KeptOffer>,
-    /// What it may keep although guarantees are unmet, because replaced tasks have freed it.
+    /// The room that replaced tasks have freed for it. It may keep this room even while guarantees are unmet.
     pub(super) inherited: Quantities,
     pub(crate) state: State,
     /// Whether it may take the room in which unused guarantees are kept. They move to another agent then.
@@ -61,7 +61,7 @@ pub(crate) struct Earmark {
     /// Whether the master has killed a task for the guarantees on its agent.
     pub(super) has_killed: bool,
     pub(super) made: Monotonic,
-    /// Until then, its scheduler has to use ready room, stop the tasks that it replaces, or want its place.
+    /// By this time, its scheduler must have used the ready room, stopped the replaced tasks, or asked for the place.
     pub(super) deadline: Monotonic,
     /// When it was last offered.
     pub(crate) offered_at: Monotonic,
@@ -115,12 +115,12 @@ impl Earmark {
         self.state >= State::Ready
     }
 
-    /// The part of the amounts that is of the kinds that the earmark needs.
+    /// Leaves out the resources that the earmark does not need.
     pub(super) fn relevant(&self, amounts: &Quantities) -> Quantities {
         self.need.iter().map(|(name, _)| (name.clone(), amounts.get(name))).collect()
     }
 
-    /// The kept room with the part that is on offer.
+    /// The kept room, including the part that is on offer.
     pub(crate) fn collected(&self) -> Quantities {
         let mut amounts = self.offer.as_ref().map(|offer| offer.amounts.clone()).unwrap_or_default();
         amounts.add(&self.kept);

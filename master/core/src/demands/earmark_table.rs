@@ -1,4 +1,4 @@
-//! Stores the earmarks, and keeps their lists by agent and by demand in step.
+//! Stores the earmarks, and keeps the indexes by agent and by demand consistent with them.
 
 use super::{
     Planner,

@@ -1,5 +1,6 @@
-//! The fair share of each framework in each role: the cluster is divided by weight down the tree of roles, and what
-//! somebody does not want goes to the others. A scheduler that takes offers but sets no demands may want everything.
+//! Computes the fair share of each framework in each role. The cluster is divided by weight down the tree of roles, and
+//! the share that one does not want goes to the others. A scheduler that takes offers but sets no demands counts as
+//! wanting everything.
 //!
 //! Within a role, each user has one share. A service gets a part of the share of each user that it works for, and its
 //! own policy decides whose tasks use the sum. In a role without frameworks of users, a service has one share.
@@ -34,7 +35,7 @@ pub(super) struct FairShares {
     /// The part of these claims that counts towards guarantees.
     guaranteed: BTreeMap<Role, Quantities>,
     owners: Vec<Owner>,
-    /// The first rank among the schedulers that take offers and set no demands.
+    /// The lowest rank of any scheduler that takes offers and sets no demands.
     pub(super) undeclared_rank: Option<u128>,
     /// The fair shares of services, in thousandths of the largest share of a user in their role.
     pub(super) weights: Vec<(Slot, ByScope<u64>)>,
@@ -120,7 +121,7 @@ impl FairShares {
         }
     }
 
-    /// The share of some amounts of a member, and its fair share, as they count for room like `about`.
+    /// Returns the dominant share of a member's `amounts`, and its fair share. GPUs only count if `about` has some.
     fn compare(
         &self,
         framework: &FrameworkId,
@@ -147,8 +148,9 @@ impl FairShares {
             || self.compare(framework, role, need, |member| before(member).plus(need)).0 <= fair + ROUNDING
     }
 
-    /// Whether the framework may claim that room, and the demand's user has a share left too. A user who has exactly the fair share gets one more
-    /// earmark for a framework that is behind, so that the user's small tasks cannot starve the user's large ones.
+    /// Whether the framework may claim this room, and the demand's user has some share left too. A user who has exactly
+    /// the fair share still gets one earmark for a framework that is behind, so that the user's small tasks cannot
+    /// starve their large ones.
     pub(super) fn may_earmark(
         &self,
         framework: &FrameworkId,
@@ -177,13 +179,15 @@ impl FairShares {
         share <= fair + ROUNDING
     }
 
-    /// Whether the earmark's framework stays within its fair share with all its earmarks. Nobody asks for that room back.
+    /// Whether the earmark's framework stays within its fair share with all its earmarks. If so, it will not be asked
+    /// to give that room back.
     pub(super) fn covers_claims(&self, Earmark { framework, role, need, .. }: &Earmark) -> bool {
         let (share, fair) = self.compare(framework, role, need, |member| member.used.plus(&member.claimed));
         share <= fair + ROUNDING
     }
 
-    /// Whether the demand's user would have no more in this framework with `need` than the earmark's framework uses.
+    /// Whether the demand's framework, with `need` added, would have no larger share than the framework of `other`
+    /// uses. If the framework is a service, only its work for the demand's user counts.
     pub(super) fn stays_below(
         &self,
         framework: &FrameworkId,

@@ -81,7 +81,8 @@ impl Planner {
         changes
     }
 
-    /// A replacement fills first, but must leave this much room, because tasks may have been killed for it.
+    /// The room that the guarantees of other frameworks have collected on the agent. A replacement fills first, but
+    /// must leave this room, because tasks may have been killed for it.
     fn kept_for_other_guarantees(&self, cluster: Cluster<'_>, replacement: &Earmark) -> Quantities {
         let mut kept = Quantities::default();
         for (id, earmark) in self.earmarks.on(&replacement.agent) {
@@ -136,7 +137,7 @@ fn within_bounds(
     }
     let headroom = cluster.room(role);
     let has = earmark.kept.unreserved();
-    // Only a guarantee of the same resource comes before the guarantees of other roles.
+    // The earmark may ignore the guarantees of other roles only for resources that its own guarantee names.
     let is_guaranteed = |name: &ResourceName| {
         let mut nodes = ancestors(role).filter_map(|above| cluster.roles.get(&above));
         priority == Priority::Guarantee && nodes.any(|node| node.guarantee.get(name) > Scalar::ZERO)

@@ -9,7 +9,8 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-/// Each guarantee compares all agents, so further roles only get their sum.
+/// Placing a guarantee looks at all agents, and this bounds these steps. For further guarantees, only the sum stays
+/// free.
 const STEPS_MAX: usize = 50_000;
 
 #[derive(Debug, Default)]
@@ -34,11 +35,12 @@ pub(super) struct Guarantees {
 pub(crate) struct GuaranteePart {
     pub(crate) role: Role,
     pub(crate) amounts: Quantities,
-    /// What the role has on offer there. That much of the part is not among the free resources.
+    /// What the role has on offer on this agent. This much of the part is not among the free resources.
     offered: Quantities,
 }
 
-/// Adds an offer to the nearest of its role's parts on its agent, or subtracts it. A role sorts after its parent.
+/// Applies `change` to the part of the offer's role, or of the nearest role above it. A role sorts after its parent, so
+/// that is the last part that matches.
 pub(crate) fn count_offer(parts: &mut [GuaranteePart], offer: &Offer, change: fn(&mut Quantities, &Resources)) {
     if let Some(part) = parts.iter_mut().rfind(|part| offer.role.is_within(&part.role)) {
         change(&mut part.offered, &offer.resources);
@@ -70,7 +72,8 @@ impl Agent {
     }
 }
 
-/// The agent's free room that the role must leave to guarantees which are not lent, because they have it nowhere else.
+/// The agent's free room that the role must leave alone, because the other agents have too little for the guarantees
+/// that are not lent.
 pub(super) fn unlent_on(cluster: Cluster<'_>, agent: &Agent, role: &Role) -> Quantities {
     let unlent = cluster.roles.unlent_to(role);
     if unlent.is_empty() {
@@ -104,7 +107,8 @@ impl Planner {
             return Vec::new();
         }
         if moves {
-            // Guarantees move on to equally good agents, because a task may be bound to one of their present ones.
+            // Guarantees rotate among equally good agents, because a waiting task may only be able to run on their
+            // present one.
             state.first = state.first.wrapping_add(state.agents.len());
             state.next_move = now + USE_WITHIN;
         }
@@ -140,7 +144,8 @@ fn change_parts(cluster: Cluster<'_>, id: AgentId, mut parts: Vec<GuaranteePart>
     (agent.guarantees != parts).then_some(ClusterChange::PlaceGuarantees { agent: id, parts })
 }
 
-/// Offers come and go, so they count as unused. What reclaimable roles have borrowed needs no place.
+/// The unused part of each guarantee that needs a place. Offers are brief, so they count as unused. The part that
+/// reclaimable roles have borrowed is left out.
 fn unused_guarantees(cluster: Cluster<'_>) -> BTreeMap<Role, Quantities> {
     let agents = cluster.agents.iter().len();
     let mut guarantees = BTreeMap::new();

@@ -5,9 +5,9 @@ use crate::{agents::Agent, state::cluster::Cluster};
 use proto_types::{AgentId, FrameworkId, ResourceName, Role, Scalar, demand::Demand};
 use std::{cmp::Reverse, collections::BTreeMap};
 
-/// The holders of a demand's room are looked for on this many agents.
+/// The search for the holders of a demand's room looks at no more than this many agents.
 pub(crate) const AGENTS_MAX: usize = 16;
-/// The oldest task in a demand's way is looked for on this many agents.
+/// The search for the oldest task in a demand's way looks at no more than this many agents.
 const AGENTS_OF_OLDEST_MAX: usize = 64;
 
 /// Whether the demand admits the agent, and one of its tasks would fit there if nothing else ran.
@@ -49,7 +49,8 @@ pub(crate) fn holders_on<'a>(
 }
 
 impl Planner {
-    /// The holders on the agents of the demand's unfilled earmarks. If it has none, they are those on full agents.
+    /// The holders on the agents of the demand's unfilled earmarks. For a demand without earmarks, these are the
+    /// holders on the suitable agents that lack room for it.
     pub(crate) fn holders_of<'a>(
         &self,
         cluster: Cluster<'a>,
@@ -66,7 +67,7 @@ impl Planner {
         holders_on(cluster, unfilled.filter_map(|earmark| cluster.agents.get(&earmark.agent)).take(AGENTS_MAX))
     }
 
-    /// The framework of the oldest task that is no service, on the agents that the demand waits for.
+    /// The framework of the oldest task on the agents that the demand waits for. Services do not count.
     pub(super) fn oldest_holder<'a>(&self, cluster: Cluster<'a>, waiting: &PendingDemand) -> Option<&'a FrameworkId> {
         let agents: Vec<_> = if waiting.earmarks.is_empty() {
             let admitted = cluster.agents.iter().filter(|(id, agent)| waiting.demand.admits(id, &agent.info));

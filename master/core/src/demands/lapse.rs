@@ -10,7 +10,7 @@ use super::{
 use crate::state::cluster::Cluster;
 use proto_types::{FrameworkId, time::Monotonic};
 
-/// Unused room counts this often if tasks were killed for it, so that the second pause is the longest.
+/// If tasks were killed for unused room, it counts as this many refusals. The second pause is then already the longest.
 const WEIGHT_OF_KILLS: u32 = 6;
 
 impl Planner {
@@ -62,7 +62,8 @@ impl Planner {
         }
     }
 
-    /// Whether the scheduler is away or has just come back. Where tasks were stopped, silence counts as that too.
+    /// Whether the scheduler is away or has just come back. If tasks were stopped for the earmark, a scheduler that has
+    /// not answered its offer counts as away too.
     fn awaits_scheduler(&self, earmark: &Earmark, now: Monotonic) -> bool {
         let list = &self.lists[&earmark.framework];
         let is_silent = earmark.offer.is_some() && (earmark.has_killed || !earmark.inherited.is_empty());
@@ -86,7 +87,7 @@ impl Planner {
             return;
         };
         waiting.avoided.extend(self.earmarks.in_group(group).map(|earmark| earmark.agent.clone()));
-        // Earmarks that lapse during the pause count with the first.
+        // Further earmarks that lapse during the pause do not prolong it.
         if waiting.obstacle == Some(Obstacle::Unused) {
             return;
         }

@@ -112,7 +112,8 @@ impl Planner {
         changes
     }
 
-    /// Records progress for the task's demand. Its count does not show that, because a queue can refill at once.
+    /// Records that a task of the demand has started. The demand's count does not show that, because a queue can refill
+    /// at once.
     fn note_start_of(&mut self, framework: &FrameworkId, task: &TaskInfo, now: Monotonic) {
         let Some(list) = self.lists.get_mut(framework) else { return };
         let served = match &task.options.demand_id {
@@ -139,7 +140,8 @@ impl Planner {
         }
         let mut left = step.left.quantities();
         if need_of(offered.iter().map(|(_, earmark)| *earmark)).fits_in(&left) {
-            // The tasks may have used the free rest. A place that they have replaced is soon freed anyway.
+            // All kept room still fits, so the tasks may have used only the offer's free resources. The places stay,
+            // because one that is no longer needed soon ends by itself.
             offered.retain(|(id, _)| id.priority != Priority::Place);
         }
         let mut are_all_named = true;
@@ -147,7 +149,8 @@ impl Planner {
             let counted = if launch.group { 1 } else { launch.tasks.len() };
             for task in launch.tasks.iter().take(counted).filter(|task| task.successor_of().is_none()) {
                 let served = offered.iter().position(|(_, earmark)| serves(earmark, task));
-                // A name without an earmark must not keep the room that it has taken collecting for ever.
+                // A task that names a demand without an earmark may have taken kept room. That earmark must end too, or
+                // it would collect room for ever.
                 are_all_named &= task.options.demand_id.is_some() && served.is_some();
                 if let Some(index) = served {
                     used.push(offered.remove(index).0);

@@ -41,9 +41,10 @@ pub(super) struct Part {
 pub(super) struct Owner {
     /// What the user's tasks use and the user's earmarks need.
     pub(super) taken: Quantities,
-    /// The fair share, and what the user's pools would release to the user's other frameworks.
+    /// The user's fair share, plus the excess of the user's pools, which they would release to the user's other
+    /// frameworks.
     pub(super) allowed: ByScope<u128>,
-    /// Whether somebody else in the role waits for room.
+    /// Whether another user or framework in the role waits for room.
     pub(super) has_rival: bool,
 }
 
@@ -94,8 +95,8 @@ impl Planner {
         members
     }
 
-    /// Finds the work of services for users, in the roles in which users have frameworks too. A service without demands
-    /// stays whole, because nobody knows for whom it waits.
+    /// Splits the work of each service by user, in the roles in which users have frameworks too. A service without
+    /// demands is not split, because the master cannot know for whom it waits.
     fn split_services(&self, cluster: Cluster<'_>, members: &mut Members, capacity: &Quantities) {
         let of_users = members.iter().filter(|(_, member)| cluster.roles.owner_at(member.slot).is_some());
         let roles: BTreeSet<Role> = of_users.map(|((_, role), _)| role.clone()).collect();

@@ -71,7 +71,7 @@ pub(crate) struct Planner {
     turn: Option<turns::Turn>,
     /// The reserved agents whose period has not begun, each with its start.
     period_starts: BTreeMap<AgentId, Wall>,
-    /// The frameworks that have raised a time limit on these agents. They get no more room there.
+    /// The frameworks that have raised a time limit on a reserved agent. They may borrow no more of such agents.
     delaying_periods: BTreeSet<FrameworkId>,
     /// When the next period begins or ends.
     next_period_change: Option<Wall>,

@@ -25,13 +25,14 @@ const GAIN_MIN: u32 = 3;
 /// A pass compares no more demands after it has looked at this many agents and tasks for them.
 pub(super) const STEPS_MAX: usize = 500;
 
-/// What other agents have to beat.
+/// The present wait of a group of earmarks, which other agents have to beat.
 pub(super) struct Comparison<'a> {
     pub(super) group: &'a [EarmarkId],
     present: Wait,
-    /// The least estimate for other agents. It grows with each move, so that new tasks cannot attract a demand for ever.
+    /// No estimate for other agents counts as shorter than this. It grows with each move, so that new tasks cannot
+    /// attract a demand for ever.
     least: Duration,
-    /// Whether the start may have been shown. It can then only become earlier.
+    /// Whether users may have seen a latest start. If so, the start may only become earlier.
     is_promised: bool,
 }
 
@@ -101,7 +102,8 @@ impl Planner {
             may_move = false;
             if is_expired || is_away || present.time == Duration::MAX {
                 self.remove_earmark(group[0], &mut changes);
-                // Without a pause, the same room would be idle again. The search avoids old tasks by itself.
+                // An expired demand pauses, or it would keep the same room idle again. Behind an old task, it needs no
+                // pause, because the search avoids such tasks.
                 is_paused |= is_expired && present.time < Duration::MAX;
             }
         }

@@ -1,4 +1,4 @@
-//! What the stages of one pass share, and the small stages that begin and end it.
+//! Has the state that the stages of one pass share, and the small stages that begin and end a pass.
 
 use super::{
     Planner,
@@ -87,8 +87,8 @@ impl Planner {
         }
     }
 
-    /// Has earmarks filled and offered again, because filters, credit, limits and guarantees can change without a change
-    /// of their agents.
+    /// Asks the master to fill and offer earmarks again, because filters, credit, limits and guarantees can change
+    /// while an agent stays the same.
     pub(super) fn retry_earmarks(&mut self) -> Vec<ClusterChange> {
         let mut changes = Vec::new();
         for earmark in self.earmarks.values() {

@@ -26,7 +26,8 @@ pub(super) struct DemandList {
     /// A framework that has wasted kept room is paused. Until then, it gets no room for its fair share, no victims and
     /// no larger replacements.
     pub(super) paused_until: Monotonic,
-    /// A framework that has had kept room leaves a [turn](super::turns) to schedulers without demands until then.
+    /// Until then, the framework leaves a [turn](super::turns) to schedulers without demands, because it has had kept
+    /// room.
     pub(super) yields_until: Monotonic,
 }
 
@@ -50,7 +51,8 @@ pub(crate) struct PendingDemand {
     pub(crate) collected: usize,
     /// How many of its tasks can use the places of ended tasks.
     pub(crate) places: u32,
-    /// Whether other tasks in the kept parts would take its framework above its fair share.
+    /// Whether its partly collected room is not offered, because other tasks there would take its framework above its
+    /// fair share.
     pub(crate) withholds_parts: bool,
     /// Why the demand has no earmarks.
     pub(crate) obstacle: Option<Obstacle>,
@@ -102,8 +104,9 @@ pub(crate) enum Obstacle {
 }
 
 impl DemandList {
-    /// Whether this is the first demand, and the framework keeps filling its share with other tasks. The demand then gets
-    /// an earmark at any share. Kept room counts in the ranking, so these other tasks pay for it.
+    /// Whether this is the framework's first demand, and the framework keeps launching other tasks instead. The demand
+    /// then gets an earmark at any share. Kept room counts in the ranking, so the framework gets less for those other
+    /// tasks.
     pub(super) fn has_passed_over(&self, waiting: &PendingDemand) -> bool {
         self.waiting.get_index_of(&waiting.demand.id) == Some(0)
             && self.last_launch.is_some_and(|launch| launch.since(waiting.progressed) >= ANSWER_TIME)

@@ -17,7 +17,7 @@ use proto_types::{
 };
 use std::{cmp::Reverse, collections::BinaryHeap};
 
-/// Neither an agent nor a demand that is no gang has more earmarks, because every change of an agent walks its earmarks.
+/// The most earmarks of an agent, and of a demand that is not a gang. Every change of an agent visits all its earmarks.
 pub(super) const EARMARKS_MAX: u32 = 256;
 /// A search compares this many agents beyond one for each task, so that its cost does not grow with the cluster.
 const CANDIDATES_MIN: usize = 48;
@@ -82,7 +82,7 @@ impl Planner {
             }
             placed += 1;
             pass.steps += 1;
-            // Without this, the further tasks of a long queue would at last break up the guarantees.
+            // Only the first task may move guarantees. Otherwise, a long queue would scatter them over many agents.
             if !is_gang && costs.peek().is_some_and(|Reverse((next, _))| next.moves_guarantees) {
                 break;
             }

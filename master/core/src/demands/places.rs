@@ -36,7 +36,8 @@ impl Planner {
         Vec::new()
     }
 
-    /// The replacement may have been lost on its way to the agent. Its scheduler needs time to find that out.
+    /// Keeps a place that a returning agent reports. The launch of the replacement may have been lost, and the
+    /// scheduler needs time to find that out.
     pub(crate) fn keep_reported_place(
         &mut self,
         cluster: Cluster<'_>,
@@ -112,7 +113,7 @@ impl Planner {
         !framework.is_connected() || is_unacknowledged || (is_starting && !self.has_declared(&place.framework))
     }
 
-    /// Counts the place for a demand that names its task or has its size. Returns whether there is one.
+    /// Assigns the place to a demand that names its task or has its size. Returns whether there is such a demand.
     fn assign_place(&mut self, cluster: Cluster<'_>, id: EarmarkId) -> bool {
         let place = &self.earmarks[id];
         let Some((list, agent)) = self.lists.get_mut(&place.framework).zip(cluster.agents.get(&place.agent)) else {

@@ -1,4 +1,4 @@
-//! Takes room back. A scheduler that releases tasks is asked. In a reclaimable role, the master also kills.
+//! Takes room back. The master asks pools to end tasks, and kills tasks of reclaimable roles.
 
 use super::{
     Planner,
@@ -38,7 +38,7 @@ impl Planner {
             let earlier_deadline = before.get(&key).copied().flatten();
             match grace.map(|grace| earlier_deadline.unwrap_or(now + grace)) {
                 Some(deadline) if deadline <= now => changes.push(self.reclaim(cluster, key, LAST_GRACE)),
-                // Its scheduler would not hear a warning, so the task gets one: SIGTERM.
+                // This scheduler does not take release requests, so SIGTERM warns the task itself.
                 Some(deadline) if !self.releases_tasks(&key.framework) => {
                     changes.push(self.reclaim(cluster, key, deadline.since(now)));
                 }

@@ -81,7 +81,8 @@ impl Planner {
         changes
     }
 
-    /// The new earmarks take the room of the small places on their agents, and replace those that a gang had.
+    /// The earmarks that the new ones replace. These are the small places on the chosen agents, and a gang's earlier
+    /// earmarks.
     fn superseded_by(&self, choices: &[Choice], framework: &FrameworkId, waiting: &PendingDemand) -> Vec<EarmarkId> {
         let mut superseded = self.small_places(framework, waiting);
         superseded.retain(|id| choices.iter().any(|choice| choice.agent == self.earmarks[*id].agent));
@@ -91,7 +92,8 @@ impl Planner {
         superseded
     }
 
-    /// The places that the demand names, but in which none of its tasks can start. An earmark has to join them.
+    /// The places that the demand names, but that are too small for it to start in. An earmark has to combine them with
+    /// more room.
     fn small_places(&self, framework: &FrameworkId, waiting: &PendingDemand) -> Vec<EarmarkId> {
         let is_small = |place: &Earmark| waiting.names(place) && !waiting.can_start_in(&place.need);
         self.lists[framework].places.iter().copied().filter(|id| is_small(&self.earmarks[*id])).collect()

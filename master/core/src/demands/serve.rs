@@ -17,7 +17,7 @@ use std::time::Duration;
 
 /// A pass makes no more earmarks after it has looked at this many agents and tasks.
 const STEPS_MAX: usize = 20_000;
-/// A search that finds nothing is repeated after this time for each of its steps, so that others get their turn.
+/// A search that finds nothing is repeated after a pause of this time per step, so that other demands get their turn.
 const RETRY_PER_STEP: Duration = Duration::from_millis(2);
 
 /// The earmarks that a demand gets.
@@ -138,7 +138,8 @@ impl Planner {
         let first = priority_after(0);
         let most = waiting.missing().min(EARMARKS_MAX - waiting.earmarks.len() as u32);
         let (priority, tasks) = match first {
-            // A demand that had no agents does not count in the fair shares, so it has to find one first.
+            // A demand that had no agents does not count in the fair shares. So it searches for one agent, which clears
+            // that obstacle, but gets no earmark yet.
             Err(Obstacle::FairShare | Obstacle::Turn) if waiting.obstacle == Some(Obstacle::NoAgents) => {
                 (Priority::FairShare, 1)
             }
@@ -152,7 +153,8 @@ impl Planner {
         Ok(Grant { priority: first?, choices })
     }
 
-    /// Finds room for a gang, or one whole agent. Their size, and so their priority, is only known once the agents are.
+    /// Finds room for a gang, or for one whole agent. The size depends on the chosen agents, so the priority is decided
+    /// again after the search.
     fn grant_as_one(
         &self,
         cluster: Cluster<'_>,
@@ -174,7 +176,8 @@ impl Planner {
         }
         let is_free_gang = waiting.demand.all_at_once && choices.iter().all(|choice| choice.is_free);
         let priority = match self.priority(cluster, &pass.shares, Claim { need: &total_need(&choices), ..claim }) {
-            // Ordinary offers may never come together, so a gang gets free room beyond its share too.
+            // A gang gets free room beyond its share too, because ordinary offers of all its agents may never arrive
+            // together.
             Err(Obstacle::FairShare | Obstacle::Turn) if is_free_gang => Priority::FairShare,
             priority => priority?,
         };

@@ -3,7 +3,7 @@
 use proto_types::retry::Backoff;
 use std::time::Duration;
 
-/// Ordinary offers get this time to serve a demand, and its scheduler to lower the count.
+/// A demand gets no earmark for this time, in which ordinary offers can serve it and its scheduler can lower its count.
 pub(super) const UPDATE_TIME: Duration = Duration::from_millis(400);
 /// A scheduler gets this time to act on an offer or on the end of a task.
 pub(crate) const ANSWER_TIME: Duration = Duration::from_secs(2);
@@ -13,8 +13,9 @@ pub(super) const HOLD_TIME: Backoff = Backoff::new(Duration::from_millis(1500), 
 pub(super) const USE_WITHIN: Duration = Duration::from_secs(10);
 /// Kept room waits this long for a scheduler that is away.
 pub(super) const RETURN_WITHIN: Duration = Duration::from_secs(60);
-/// The pause of a demand whose room was not used. The master also forgets a slow answer after the longest one.
+/// The pause of a demand that has left its room unused. After the longest pause, the master also forgets that a
+/// scheduler was slow.
 pub(super) const PAUSE: Backoff = Backoff::new(USE_WITHIN, PAUSE_MAX);
 pub(super) const PAUSE_MAX: Duration = Duration::from_secs(600);
-/// Declined room is offered again, and waits are looked at again, after this time.
+/// After this time, declined room is offered again, and the waits are checked again.
 pub(crate) const REPEAT_EVERY: Duration = Duration::from_secs(1);

@@ -1,5 +1,5 @@
-//! Asks pools to release workers for a scheduler that sets no demands: first one, and twice as many whenever the
-//! scheduler has used the last ones.
+//! Asks pools to release workers for a scheduler that sets no demands. The first trial asks for one worker. The number
+//! doubles whenever the scheduler has used the room of the last trial.
 
 use super::{
     Planner,
@@ -87,7 +87,8 @@ impl Planner {
             })
     }
 
-    /// Workers that their pools can spare beside the `asked` ones, and whose room the framework lacks and may have.
+    /// Chooses up to `most` workers that their pools can spare in addition to the `asked` ones. The framework must lack
+    /// their room, and be allowed to have it.
     fn workers_for(
         &self,
         cluster: Cluster<'_>,

@@ -1,8 +1,9 @@
 //! Gives schedulers without demands their turn.
 //!
-//! A fair share can cover all the room that ever becomes free, such as on the few agents that two frameworks want.
-//! These schedulers only get room that is not kept. So whoever has had an earmark makes no new one for twice as long
-//! as that one had waited. The frameworks wait together, or they would fill each other's gaps.
+//! These schedulers only get room that is not kept. But another framework's earmarks can take all the room that ever
+//! becomes free, for example if both want the same few agents. So after an earmark has ended, its framework makes no
+//! new one for twice as long as that earmark had waited. All such frameworks pause together, or each would take the
+//! room that another one leaves.
 
 use super::{
     Planner,
@@ -12,8 +13,8 @@ use super::{
 };
 use proto_types::{AgentId, FrameworkId, ResourceName, Resources, Scalar, time::Monotonic};
 
-/// An earmark waits for less than one task's time. With a turn of only that length, the next one could always be made
-/// before the next task ends.
+/// A turn lasts this many times as long as the earmark has waited. An earmark waits for less than the length of a task,
+/// so after a turn of only one wait, the next earmark could always be made before the next task ends.
 const WAITS: u32 = 2;
 /// Others can prolong a turn, but a framework yields at most this many times as long as its own earmark has waited.
 const WAITS_MAX: u32 = 3;
@@ -21,12 +22,12 @@ const WAITS_MAX: u32 = 3;
 #[derive(Debug)]
 pub(super) struct Turn {
     until: Monotonic,
-    /// Where the last earmark was.
+    /// The agent of the earmark that ended last.
     agent: AgentId,
 }
 
 impl Planner {
-    /// This earmark ends, because a task starts in it or its scheduler has left it unused.
+    /// Begins or prolongs a turn when an earmark ends, because a task starts in it or its scheduler has left it unused.
     pub(super) fn begin_turn(&mut self, id: EarmarkId, now: Monotonic) {
         let earmark = &self.earmarks[id];
         let has_had_room = earmark.is_ready() || !earmark.collected().is_empty();
@@ -41,7 +42,8 @@ impl Planner {
         self.turn = Some(Turn { until, agent: earmark.agent.clone() });
     }
 
-    /// A scheduler that refuses a whole CPU on the turn's agent has had its turn. So an idle one hardly delays others.
+    /// Ends the turn if a scheduler without demands declines a whole CPU on the turn's agent. So an idle scheduler
+    /// hardly delays others.
     pub(crate) fn end_turn(&mut self, agent: &AgentId, framework: &FrameworkId, refused: &Resources) {
         if self.turn.as_ref().is_some_and(|turn| turn.agent == *agent)
             && !self.has_declared(framework)
@@ -51,7 +53,8 @@ impl Planner {
         }
     }
 
-    /// Whether the demand waits for a scheduler without demands that has no more of its share than the framework.
+    /// Whether the demand must leave the turn to a scheduler without demands, because that scheduler's rank is no
+    /// higher than its own.
     pub(super) fn yields_turn(
         &self,
         shares: &FairShares,

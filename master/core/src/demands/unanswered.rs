@@ -13,10 +13,10 @@ use crate::state::cluster::Cluster;
 use proto_types::{FrameworkId, Offer, resources::Quantities, time::Monotonic};
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
 
-/// Each offer is compared with this many demands, first the newest ones without earmarks.
+/// Each offer is compared with at most this many demands. Demands without earmarks come first, and then the newest.
 const COMPARED_MAX: usize = 32;
 
-/// How a scheduler has lost offers to demands.
+/// Records how a scheduler has reacted to rescinded offers.
 #[derive(Debug, Default)]
 pub(super) struct Slowness {
     /// How often its time to answer has doubled.
@@ -114,7 +114,8 @@ impl Planner {
         others.any(|(_, earmark)| earmark.state == State::Offered) && !offer.resources.ports().is_empty()
     }
 
-    /// Rescinding such an offer would help nobody, because its room returns to the earmark.
+    /// Whether the offer has a demand's ready room. Rescinding it would help nobody, because the room would return to
+    /// the earmark.
     fn is_ready_offer(&self, offer: &Offer) -> bool {
         let of_demands = self.earmarks.on(&offer.agent).filter(|(_, earmark)| earmark.purpose.demand().is_some());
         of_demands.filter_map(|(_, earmark)| earmark.offer.as_ref()).any(|kept| kept.is_ready && kept.id == offer.id)

@@ -1,4 +1,5 @@
-//! Chooses the tasks that have to end for earmarks: the fewest and youngest, and none unless the whole demand then fits.
+//! Chooses the tasks that have to end for earmarks. It takes the fewest and youngest, and only if the whole demand then
+//! fits.
 
 use super::{
     Planner,
@@ -43,7 +44,7 @@ struct Victim<'a> {
     grace: Option<Duration>,
 }
 
-/// What ending tasks use, for each framework in a role, and for each role with those below it.
+/// What the ending tasks use. It is summed up for each framework in a role, and for each role with the roles below it.
 #[derive(Default)]
 pub(super) struct Losses<'a> {
     by_member: BTreeMap<(&'a FrameworkId, &'a Role), Quantities>,
@@ -353,8 +354,9 @@ impl<'a> VictimSearch<'a> {
         candidates
     }
 
-    /// Nobody falls below their guarantee. Only a guarantee, or a framework that has nothing or stays within its fair
-    /// share, takes somebody below their fair share. Otherwise two frameworks would pass the odd task back and forth.
+    /// Whether the victim may end for the earmark. No role falls below its guarantee. A framework falls below its fair
+    /// share only for a guarantee, or for a framework that has no tasks or stays within its own share. Otherwise, two
+    /// frameworks would pass the last task back and forth.
     fn may_lose(&self, victim: &Victim<'_>, earmark: &Earmark, is_for_guarantee: bool) -> bool {
         let framework = &victim.key.framework;
         let role = &victim.task.role;
@@ -370,8 +372,8 @@ impl<'a> VictimSearch<'a> {
             && (self.shares.can_spare(framework, role, &lost) || self.has_turn(earmark, victim, &lost))
     }
 
-    /// Whether the earmark may take the victim's framework below its share. That framework could ask a pool for the room
-    /// back, so pools take turns, each with the time to use its worker.
+    /// Whether the earmark may take the victim's framework below its share. Two pools could take a single worker from
+    /// each other for ever, so a pool keeps its last worker against another pool until it has had time to use it.
     fn has_turn(&self, earmark: &Earmark, victim: &Victim<'_>, lost: &Quantities) -> bool {
         let frameworks = self.cluster.frameworks;
         let has_nothing = frameworks.get(&earmark.framework).is_some_and(|taker| taker.active_tasks == 0);
@@ -404,7 +406,7 @@ impl<'a> VictimSearch<'a> {
     }
 }
 
-/// How much of the lack the amounts cover, in thousandths for each of its names.
+/// How much of the lack the amounts cover. Each lacking resource adds up to 1,000.
 pub(super) fn coverage(amounts: &Quantities, lack: &Quantities) -> u64 {
     lack.iter()
         .map(|(name, lacking)| amounts.get(name).min(*lacking).milli().saturating_mul(1000).div_ceil(lacking.milli()))

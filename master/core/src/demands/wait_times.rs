@@ -1,4 +1,5 @@
-//! When tasks end and earmarks are full: at the latest if time limits say so, and otherwise as an estimate.
+//! Predicts when tasks end and earmarks are full. Time limits give an upper bound, and otherwise there is only an
+//! estimate.
 
 use super::{
     Planner,
@@ -55,8 +56,8 @@ impl Planner {
         Some(latest)
     }
 
-    /// The start that the master keeps to, unless services or guarantees take the room. There is none before the first
-    /// comparison, because the earmarks may still move to agents with a later start.
+    /// The latest start that the master promises, unless services or guarantees take the room. There is none before the
+    /// first comparison, because the earmarks may still move to agents with a later start.
     pub(crate) fn promised_start(&self, cluster: Cluster<'_>, waiting: &PendingDemand) -> Option<Wall> {
         waiting.right?.compare_at?;
         waiting.groups().iter().filter_map(|group| self.certain_start(cluster, group)).min()

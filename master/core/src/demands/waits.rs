@@ -16,13 +16,14 @@ use crate::{
 use proto_types::{FrameworkId, ResourceName, Role, resources::Quantities, time::Monotonic};
 use std::{collections::BTreeMap, time::Duration};
 
-/// Nobody is told of a shorter wait of a service, or of work within a guarantee.
+/// The wait of a service, or of work within a guarantee, is shown after this time.
 const BLOCKED_AFTER: Duration = Duration::from_secs(15);
-/// Nobody is told of a shorter wait of other work, unless it leaves room idle.
+/// The wait of other work is shown after this time. A wait that leaves room idle can be shown earlier.
 const LONG_AFTER: Duration = Duration::from_secs(300);
-/// Work counts as passed when this many times the running tasks have started meanwhile.
+/// A demand counts as passed over when more than this many times the number of running tasks have started during its
+/// wait.
 const TURNOVERS: u64 = 3;
-/// Idle room is shown after this part of the time for which it is kept at most.
+/// Idle room is shown after [`crate::Config::keep_room_for`], divided by this number.
 const IDLE_PART: u32 = 6;
 /// Finding the holders looks at many agents, so it is done for this many demands of a framework.
 const SHOWN_MAX: usize = 5;
@@ -103,7 +104,7 @@ impl Planner {
                 (is_idle && waited >= keep_room_for)
                     || ((is_passed || is_idle) && self.promised_start(cluster, waiting).is_none())
             }
-            // On a cluster that is simply full, nobody has passed it.
+            // The wait is no problem if the cluster is full and no task has started meanwhile.
             Some(Obstacle::LongTasks) => passed_by > 0 || cluster.agents.free.get(&ResourceName::Cpus).milli() >= 1000,
             Some(_) => false,
         };
@@ -121,7 +122,7 @@ impl Planner {
         })
     }
 
-    /// The guarantees that have long been neither used nor free, of the schedulers that set no demands.
+    /// Finds the schedulers without demands whose guarantees have been neither used nor free for some time.
     fn unmet_guarantees(&mut self, cluster: Cluster<'_>) -> BTreeMap<FrameworkId, Waits> {
         let now = cluster.now.monotonic;
         let mut by_framework = BTreeMap::<_, Waits>::new();
