@@ -32,7 +32,9 @@ impl Batch {
             self.offers.reserve_exact(1);
         }
         self.offers.push(offer.clone());
-        self.details.extend((!details.is_empty()).then_some(details));
+        if !details.is_empty() {
+            self.details.push(details);
+        }
         self.weight += weight;
         self.after = self.after.max(after);
         full

@@ -19,20 +19,24 @@ impl Master {
             .agents
             .get(id)
             .filter(|agent| !agent.kept.is_empty() || (agent.reserved_for.is_some() && !agent.free.is_empty()))?;
-        let idle: Vec<_> =
-            self.planner.earmarks().on(id).filter(|(_, one)| !one.kept.is_empty() && one.offer.is_none()).collect();
+        let idle: Vec<_> = self
+            .planner
+            .earmarks()
+            .on(id)
+            .filter(|(_, earmark)| !earmark.kept.is_empty() && earmark.offer.is_none())
+            .collect();
         let mut own: Vec<_> = idle.iter().copied().filter(|(_, earmark)| self.goes_to_owner(earmark)).collect();
         while let Some(&(_, first)) = own.first() {
-            let same: Vec<_> =
-                own.extract_if(.., |(_, one)| one.framework == first.framework && one.role == first.role).collect();
-            if let Some(offer) = self.offer_to_owner(agent, &same) {
+            let has_same_owner = |earmark: &Earmark| earmark.framework == first.framework && earmark.role == first.role;
+            let together: Vec<_> = own.extract_if(.., |(_, earmark)| has_same_owner(earmark)).collect();
+            if let Some(offer) = self.offer_to_owner(agent, &together) {
                 return Some(offer);
             }
         }
         self.planner
             .borrowers()
             .iter()
-            .find_map(|(framework, demand)| self.backfill_offer((id, agent), &idle, framework, demand))
+            .find_map(|(framework, demand)| self.backfill_offer(id, agent, &idle, framework, demand))
     }
 
     /// Whether the earmark's room is offered to its own framework now. A gang's ready room is offered once, until the
@@ -40,12 +44,10 @@ impl Master {
     /// parts.
     fn goes_to_owner(&self, earmark: &Earmark) -> bool {
         let Some(waiting) = self.planner.demand_of(earmark) else { return true };
-        match earmark.is_ready() {
-            true => earmark.state == State::Ready || !waiting.demand.all_at_once,
-            false => {
-                waiting.demand.offer_parts && !waiting.withholds_parts && waiting.collected < waiting.earmarks.len()
-            }
+        if earmark.is_ready() {
+            return earmark.state == State::Ready || !waiting.demand.all_at_once;
         }
+        waiting.demand.offer_parts && !waiting.withholds_parts && waiting.collected < waiting.earmarks.len()
     }
 
     fn offer_to_owner(&self, agent: &Agent, earmarks: &[(EarmarkId, &Earmark)]) -> Option<(Candidate, KeptParts)> {
@@ -55,17 +57,20 @@ impl Master {
         let mut resources = room
             .beside_guarantees(agent, role, self.as_cluster().usable_on(agent, &agent.free, framework, role))
             .shrunk_to(&room.limit);
-        earmarks.iter().for_each(|(_, earmark)| resources.add(&earmark.kept));
-        let is_due = earmarks.iter().any(|(_, earmark)| earmark.state == State::Ready);
+        for (_, earmark) in earmarks {
+            resources.add(&earmark.kept);
+        }
+        let is_newly_ready = earmarks.iter().any(|(_, earmark)| earmark.state == State::Ready);
         let candidate = self
-            .kept_candidate(agent, framework, role, resources, is_due)
+            .kept_candidate(agent, framework, role, resources, is_newly_ready)
             .filter(|_| self.roles.is_within_limits(role))?;
         Some((candidate, KeptParts { earmarks: earmarks.iter().map(|(id, _)| *id).collect(), until: None }))
     }
 
     fn backfill_offer(
         &self,
-        (id, agent): (&AgentId, &Agent),
+        id: &AgentId,
+        agent: &Agent,
         idle: &[(EarmarkId, &Earmark)],
         framework: &FrameworkId,
         demand: &str,
@@ -75,7 +80,7 @@ impl Master {
         })?;
         let role = &waiting.role;
         let time = waiting.demand.time_limit?.saturating_add(ANSWER_TIME);
-        let can_wait = |(id, earmark): &&(EarmarkId, &Earmark)| {
+        let can_lend = |(id, earmark): &&(EarmarkId, &Earmark)| {
             !waiting.earmarks.contains(id)
                 // A framework has only one filter for each agent. Without this wait, it could be offered its own room
                 // and lent room in turns for ever.
@@ -85,7 +90,7 @@ impl Master {
                 && !earmark.is_ready()
                 && earmark.start.is_some_and(|start| self.as_cluster().time_until(start) >= time)
         };
-        let lenders: Vec<_> = idle.iter().filter(can_wait).collect();
+        let lenders: Vec<_> = idle.iter().filter(can_lend).collect();
         let period = self.planner.reserved_from(self.as_cluster(), id, framework);
         if period.is_some() && self.planner.delays_periods(framework) {
             return None;
@@ -103,9 +108,13 @@ impl Master {
         let fits_anyway = period.is_none() && need.fits_in(&resources.quantities());
         let own = idle.iter().filter(|(id, _)| waiting.earmarks.contains(id));
         let earmarks: Vec<_> = lenders.into_iter().chain(own).collect();
-        earmarks.iter().for_each(|(_, earmark)| resources.add(&earmark.kept.usable_by(role)));
-        let resources =
-            Some(resources.shrunk_to(&room.limit)).filter(|all| !fits_anyway && need.fits_in(&all.quantities()))?;
+        for (_, earmark) in &earmarks {
+            resources.add(&earmark.kept.usable_by(role));
+        }
+        let resources = resources.shrunk_to(&room.limit);
+        if fits_anyway || !need.fits_in(&resources.quantities()) {
+            return None;
+        }
         let parts = KeptParts { earmarks: earmarks.iter().map(|(id, _)| *id).collect(), until: Some(until) };
         Some((self.kept_candidate(agent, framework, role, resources, false)?, parts))
     }

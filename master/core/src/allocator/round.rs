@@ -1,8 +1,9 @@
 //! Runs one round of allocation, and decides which agents it looks at in which order.
 
 use super::{Allocator, RoundReport, search::Candidate};
-use crate::demands::launches::KeptParts;
-use crate::{Body, Change, LogIndex, Master, roles::slots::Slot, state::collections::Handle};
+use crate::{
+    Body, Change, LogIndex, Master, demands::launches::KeptParts, roles::slots::Slot, state::collections::Handle,
+};
 use proto_types::{AgentId, FrameworkId, Offer, Role, demand::OfferDetails};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -49,7 +50,7 @@ impl<'a> Round<'a> {
     /// Returns the waiting roles whose headroom may have grown. Their frameworks want offers unless they are still
     /// starved.
     fn review_headroom(&mut self) -> BTreeSet<Role> {
-        let mut roles = self.allocator.waiting.among(&self.master.roles.take_relaxed());
+        let mut roles = self.allocator.waiting.relaxed_roles(&self.master.roles.take_relaxed());
         let master = &*self.master;
         if self.allocator.may_have_more_headroom(master) {
             roles.extend(self.allocator.waiting.behind_guarantees.iter().cloned());
@@ -84,17 +85,19 @@ impl<'a> Round<'a> {
     /// search begins after the agent of its last expired offer, because it may be able to use only one of the agents.
     fn serve_wanting(&mut self, changed: &BTreeMap<AgentId, Handle>) {
         let mut taking = Vec::new();
-        let mut later = BTreeSet::new();
+        let mut resuming = BTreeSet::new();
         for (id, slots) in &self.wanting {
             match self.master.frameworks.get(id).and_then(|framework| framework.expiry.last_agent()) {
-                Some(last) => later.extend(slots.iter().map(|slot| (last.clone(), *slot))),
+                Some(last) => resuming.extend(slots.iter().map(|slot| (last.clone(), *slot))),
                 None => taking.extend(slots),
             }
         }
-        let mut silent: Vec<Slot> = later.iter().map(|(_, slot)| *slot).collect();
-        silent.iter().for_each(|slot| self.allocator.parked.insert(*slot));
+        let mut silent: Vec<Slot> = resuming.iter().map(|(_, slot)| *slot).collect();
+        for slot in &silent {
+            self.allocator.parked.insert(*slot);
+        }
         let mut start = Bound::Unbounded;
-        for (last, slot) in later {
+        for (last, slot) in resuming {
             self.offer_range(start, Bound::Included(&last), changed, &mut taking);
             self.allocator.parked.remove(self.master.roles.ranking().ancestors(slot));
             taking.push(slot);
@@ -183,7 +186,7 @@ impl<'a> Round<'a> {
             self.master.plan(|planner, cluster| planner.hand_out(cluster, kept, &offer.resources, &mut details));
         }
         self.hold(&offer, slot);
-        self.announce(offer, details, after);
+        self.publish_and_batch(offer, details, after);
     }
 
     fn hold(&mut self, offer: &Arc<Offer>, slot: Slot) {
@@ -199,7 +202,7 @@ impl<'a> Round<'a> {
     }
 
     /// Publishes the offer, and adds it to its framework's batch. A full batch is sent at once.
-    fn announce(&mut self, offer: Arc<Offer>, details: OfferDetails, after: Option<LogIndex>) {
+    fn publish_and_batch(&mut self, offer: Arc<Offer>, details: OfferDetails, after: Option<LogIndex>) {
         let Some(framework) = self.master.frameworks.change_unseen(&offer.framework) else { return };
         if framework.batch.is_empty() {
             self.served.push(offer.framework.clone());
@@ -214,5 +217,9 @@ impl<'a> Round<'a> {
 /// Whether the offer has resources that are reserved for a role above its own. They count towards a guarantee without
 /// using unreserved resources, so only this kind of offer gives other roles more headroom.
 fn has_inherited_reservation(offer: &Offer) -> bool {
-    offer.resources.iter().filter_map(|resource| resource.kind.reservation.as_ref()).any(|of| of.role != offer.role)
+    offer
+        .resources
+        .iter()
+        .filter_map(|resource| resource.kind.reservation.as_ref())
+        .any(|reservation| reservation.role != offer.role)
 }

@@ -66,7 +66,7 @@ impl Headroom {
     }
 
     /// The bounds that are lower than the amounts in `free`.
-    pub(super) fn cutting(&self, free: &Resources) -> Limits {
+    pub(super) fn bounds_below(&self, free: &Resources) -> Limits {
         self.limit.iter().chain(self.spare.iter()).filter(|(name, bound)| *bound < free.scalar(name)).cloned().collect()
     }
 
@@ -147,7 +147,10 @@ pub(crate) fn offerable(
     }
     let mut allowed = usable;
     if !agent.guarantees.is_empty() && !room.borrows {
-        allowed = Some(agent.without_guarantees(allowed, role)).filter(enough).ok_or(WhyNot::Guaranteed)?;
+        allowed = agent.without_guarantees(allowed, role);
+        if !enough(&allowed) {
+            return Err(WhyNot::Guaranteed);
+        }
     }
     for (bounds, reason) in [(&room.limit, WhyNot::Limit), (&room.spare, WhyNot::Guaranteed)] {
         if !bounds.is_empty() {
@@ -158,7 +161,10 @@ pub(crate) fn offerable(
         }
     }
     if !budget.is_empty() {
-        allowed = Some(allowed.shrunk_to(budget)).filter(enough).ok_or(WhyNot::TooLittle)?;
+        allowed = allowed.shrunk_to(budget);
+        if !enough(&allowed) {
+            return Err(WhyNot::TooLittle);
+        }
     }
     match agent.filtered(id, role, &allowed) {
         Some(filter) => Err(WhyNot::Filtered { until: filter.timer.due(), ignored: filter.ignored }),

@@ -44,7 +44,7 @@ impl Allocator {
         }
         let ranking = master.roles.ranking_for(&agent.free);
         Search { master, ranking, id, agent, refusals, parked: &mut self.parked, waiting: &mut self.waiting }
-            .below(ROOT)
+            .first_below(ROOT)
     }
 }
 
@@ -58,24 +58,25 @@ impl Search<'_> {
     }
 
     /// Returns the first candidate below a slot. If there is none, later searches may skip the slot.
-    fn below(&mut self, slot: Slot) -> Option<Candidate> {
+    fn first_below(&mut self, slot: Slot) -> Option<Candidate> {
         let candidate = match self.ranking.member(slot) {
             Member::FrameworksOf(role) => {
                 let room = self.master.as_cluster().room(role);
-                self.among_frameworks(role, slot, &room, &mut !room.cutting(&self.agent.free).is_empty())
+                let mut may_wait = !room.bounds_below(&self.agent.free).is_empty();
+                self.among_frameworks(role, slot, &room, &mut may_wait)
             }
             _ => self.among_roles(slot),
         };
         if candidate.is_none() {
-            self.skip_if_known(slot);
+            self.skip_if_all_members_are_skipped(slot);
         }
         candidate
     }
 
-    fn skip_if_known(&mut self, slot: Slot) {
-        for known in [&mut self.refusals.slots, &mut *self.parked] {
-            if self.ranking.members(slot).first_outside(0, [known, known]).is_none() {
-                known.insert(slot);
+    fn skip_if_all_members_are_skipped(&mut self, slot: Slot) {
+        for skipped in [&mut self.refusals.slots, &mut *self.parked] {
+            if self.ranking.members(slot).first_outside(0, [skipped, skipped]).is_none() {
+                skipped.insert(slot);
             }
         }
     }
@@ -83,7 +84,7 @@ impl Search<'_> {
     fn among_roles(&mut self, parent: Slot) -> Option<Candidate> {
         let mut position = 0;
         while let Some(slot) = self.next_open(parent, &mut position) {
-            if let Some(candidate) = self.below(slot) {
+            if let Some(candidate) = self.first_below(slot) {
                 return Some(candidate);
             }
         }
@@ -106,7 +107,7 @@ impl Search<'_> {
                 if let Some(of_owner) = self.among_frameworks(role, slot, room, may_wait) {
                     return Some(of_owner);
                 }
-                self.skip_if_known(slot);
+                self.skip_if_all_members_are_skipped(slot);
                 continue;
             };
             let Some(framework) = master.frameworks.get_by(master.roles.framework_at(slot), id) else { continue };

@@ -62,7 +62,7 @@ impl Refusals {
     pub(super) fn wait_for_headroom(&mut self, agent: &AgentId, role: &Role, room: &Headroom, waiting: &mut Waiting) {
         let bounds = self.bounds.entry(role.clone()).or_default();
         waiting.remove_agent(role, agent, bounds);
-        *bounds = room.cutting(&self.free);
+        *bounds = room.bounds_below(&self.free);
         waiting.add_agent(role, room, agent, bounds);
     }
 

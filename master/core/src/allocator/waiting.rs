@@ -63,7 +63,7 @@ impl Waiting {
         self.behind_guarantees.remove(role);
     }
 
-    pub(super) fn among(&self, relaxed: &RelaxedLimits) -> BTreeSet<Role> {
+    pub(super) fn relaxed_roles(&self, relaxed: &RelaxedLimits) -> BTreeSet<Role> {
         if relaxed.all || self.roles.is_empty() {
             return self.roles.keys().cloned().collect();
         }

@@ -28,9 +28,9 @@ struct Branch {
     weight: u128,
     wanted: u128,
     /// Its limit, as a share of the cluster.
-    most: Option<u128>,
+    limit: Option<u128>,
     /// Its minimum, which is the share of its services or of the used part of its guarantee.
-    least: u128,
+    minimum: u128,
     fair: u128,
 }
 
@@ -48,10 +48,10 @@ impl<'a> Division<'a> {
         Self { total, branches: vec![Branch { fair: WHOLE, ..Branch::default() }], leaves: Vec::new() }
     }
 
-    pub(super) fn add_branch(&mut self, parent: usize, weight_milli: u64, most: Option<u128>) -> usize {
+    pub(super) fn add_branch(&mut self, parent: usize, weight_milli: u64, limit: Option<u128>) -> usize {
         let index = self.branches.len();
         self.branches[parent].children.push(index);
-        self.branches.push(Branch { parent, weight: weight_milli.max(1).into(), most, ..Branch::default() });
+        self.branches.push(Branch { parent, weight: weight_milli.max(1).into(), limit, ..Branch::default() });
         index
     }
 
@@ -62,7 +62,7 @@ impl<'a> Division<'a> {
         let share = dominant(&amounts, self.total);
         self.branches[branch].wanted = share.min(WHOLE);
         // This minimum keeps a leaf without tasks below its fair share, even if the others keep the whole cluster.
-        self.branches[branch].least = 2 * ROUNDING;
+        self.branches[branch].minimum = 2 * ROUNDING;
         if share > 0 {
             self.leaves.push(Leaf { branch, amounts, share });
         }
@@ -70,9 +70,9 @@ impl<'a> Division<'a> {
     }
 
     /// The branch gets at least these amounts, as far as it wants them.
-    pub(super) fn keep(&mut self, branch: usize, amounts: &Quantities) {
-        let least = &mut self.branches[branch].least;
-        *least = dominant(amounts, self.total).max(*least);
+    pub(super) fn raise_minimum(&mut self, branch: usize, amounts: &Quantities) {
+        let minimum = &mut self.branches[branch].minimum;
+        *minimum = dominant(amounts, self.total).max(*minimum);
     }
 
     pub(super) fn fair(&self, branch: usize) -> u128 {
@@ -82,14 +82,14 @@ impl<'a> Division<'a> {
     /// The largest fair share among the children. Children that only get their minimum count if there are no others.
     pub(super) fn largest_below(&self, parent: usize) -> u128 {
         let children = self.branches[parent].children.iter().map(|child| &self.branches[*child]);
-        children.map(|child| (child.fair > child.least, child.fair)).max().map_or(0, |(_, fair)| fair)
+        children.map(|child| (child.fair > child.minimum, child.fair)).max().map_or(0, |(_, fair)| fair)
     }
 
     /// Shares of different dominant resources can add up to more than one cluster. As in DRF, they grow until a resource
     /// is used up.
     pub(super) fn divide(&mut self) {
         self.sum_and_sort();
-        self.branches[Self::ROOT].fair = WHOLE.max(self.branches[Self::ROOT].least);
+        self.branches[Self::ROOT].fair = WHOLE.max(self.branches[Self::ROOT].minimum);
         for _ in 0..DIVISIONS_MAX {
             for parent in 0..self.branches.len() {
                 self.divide_among_children(parent);
@@ -110,11 +110,11 @@ impl<'a> Division<'a> {
         for index in (0..tree.len()).rev() {
             let mut children = std::mem::take(&mut tree[index].children);
             children.sort_by_cached_key(|child| tree[*child].wanted * WHOLE / tree[*child].weight);
-            let below = children.iter().map(|child| tree[*child].least).sum();
+            let below = children.iter().map(|child| tree[*child].minimum).sum();
             let branch = &mut tree[index];
             branch.children = children;
-            branch.wanted = branch.wanted.min(branch.most.unwrap_or(branch.wanted));
-            branch.least = branch.least.max(below).min(branch.wanted);
+            branch.wanted = branch.wanted.min(branch.limit.unwrap_or(branch.wanted));
+            branch.minimum = branch.minimum.max(below).min(branch.wanted);
             let parent = branch.parent;
             if index != Self::ROOT {
                 tree[parent].wanted += tree[index].wanted;
@@ -131,12 +131,12 @@ impl<'a> Division<'a> {
             let tree = &mut self.branches;
             let before = open.len();
             open.retain(|child| {
-                let Branch { fair, least, .. } = tree[*child];
-                if fair < least {
-                    tree[*child].fair = least;
-                    rest = rest.saturating_sub(least);
+                let Branch { fair, minimum, .. } = tree[*child];
+                if fair < minimum {
+                    tree[*child].fair = minimum;
+                    rest = rest.saturating_sub(minimum);
                 }
-                fair >= least
+                fair >= minimum
             });
             if open.len() == before {
                 break;

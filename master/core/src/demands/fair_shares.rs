@@ -70,8 +70,8 @@ impl FairShares {
                 shares.guaranteed.entry(above).or_default().join(&earmark.need);
             }
         }
-        for table in 0..=last_scope {
-            shares.divide(planner, cluster, table);
+        for scope in 0..=last_scope {
+            shares.divide(planner, cluster, scope);
         }
         let undeclared = shares.members.iter().filter(|(_, member)| member.wanted.is_none());
         shares.undeclared_rank = undeclared.map(|((framework, role), _)| shares.rank(framework, role)).min();
@@ -79,8 +79,8 @@ impl FairShares {
     }
 
     /// Sets the shares of this scope and the next, so that a cluster without GPUs is divided only once.
-    fn divide(&mut self, planner: &Planner, cluster: Cluster<'_>, table: usize) {
-        let total = &self.totals[table];
+    fn divide(&mut self, planner: &Planner, cluster: Cluster<'_>, scope: usize) {
+        let total = &self.totals[scope];
         let mut tree = Division::new(total);
         let roles = add_roles(&mut tree, cluster, &self.used, total);
         let mut owners = Vec::new();
@@ -89,7 +89,7 @@ impl FairShares {
             let own_leaf = leaves.len();
             add_member(&mut tree, roles[role].frameworks, member, &mut owners, &mut leaves);
             if let Some(services) = cluster.frameworks.get(framework).and_then(|found| found.services.get(role)) {
-                tree.keep(leaves[own_leaf], services);
+                tree.raise_minimum(leaves[own_leaf], services);
             }
         }
         tree.divide();
@@ -104,34 +104,34 @@ impl FairShares {
                 let used = dominant(&part.used, total).min(tree.fair(owners[part.owner]));
                 fair += if has_several { equal.max(used) } else { equal };
             }
-            member.fair[table..].fill(fair);
+            member.fair[scope..].fill(fair);
             if !member.parts.is_empty()
                 && let Some((_, weights)) = weights.next()
             {
                 let weight =
                     fair * u128::from(WEIGHT_DEFAULT_MILLI) / tree.largest_below(roles[role].frameworks).max(1);
-                weights[table..].fill(u64::try_from(weight).unwrap_or(u64::MAX));
+                weights[scope..].fill(u64::try_from(weight).unwrap_or(u64::MAX));
             }
             if let Some(owner) = member.owner.filter(|_| planner.releases_tasks(framework)) {
                 allowed[owner] += dominant(&member.used, total).saturating_sub(fair);
             }
         }
         for (owner, allowed) in self.owners.iter_mut().zip(allowed) {
-            owner.allowed[table..].fill(allowed);
+            owner.allowed[scope..].fill(allowed);
         }
     }
 
     /// Returns the dominant share of a member's `amounts`, and its fair share. GPUs only count if `about` has some.
-    fn compare(
+    fn share_and_fair(
         &self,
         framework: &FrameworkId,
         role: &Role,
         about: &Quantities,
         amounts: impl Fn(&Member) -> Quantities,
     ) -> (u128, u128) {
-        let table = scope(about.get(&ResourceName::Gpus));
+        let scope = scope(about.get(&ResourceName::Gpus));
         let member = self.members.get(&(framework.clone(), role.clone()));
-        member.map_or((0, 0), |member| (dominant(&amounts(member), &self.totals[table]), member.fair[table]))
+        member.map_or((0, 0), |member| (dominant(&amounts(member), &self.totals[scope]), member.fair[scope]))
     }
 
     /// Whether the framework may earmark `need` after `earlier`. The last earmark may take it beyond its fair share.
@@ -143,9 +143,9 @@ impl FairShares {
         need: &Quantities,
     ) -> bool {
         let before = |member: &Member| member.used.plus(&member.claimed).plus(earlier);
-        let (share, fair) = self.compare(framework, role, need, before);
+        let (share, fair) = self.share_and_fair(framework, role, need, before);
         share + ROUNDING < fair
-            || self.compare(framework, role, need, |member| before(member).plus(need)).0 <= fair + ROUNDING
+            || self.share_and_fair(framework, role, need, |member| before(member).plus(need)).0 <= fair + ROUNDING
     }
 
     /// Whether the framework may claim this room, and the demand's user has some share left too. A user who has exactly
@@ -161,12 +161,12 @@ impl FairShares {
         let has_share_left = |member: &Member| {
             let owner = member.owner_of(waiting).map(|owner| &self.owners[owner]);
             let Some(owner) = owner.filter(|owner| owner.has_rival) else { return true };
-            let table = scope(need.get(&ResourceName::Gpus));
-            let share = |amounts: &Quantities| dominant(&amounts.plus(earlier), &self.totals[table]);
+            let scope = scope(need.get(&ResourceName::Gpus));
+            let share = |amounts: &Quantities| dominant(&amounts.plus(earlier), &self.totals[scope]);
             let own = member.used.plus(&member.claimed);
             let taken = share(&owner.taken);
-            let is_behind = || share(&own) == 0 || share(&own.plus(need)) <= member.fair[table] + ROUNDING;
-            taken + ROUNDING < owner.allowed[table] || (taken <= owner.allowed[table] + ROUNDING && is_behind())
+            let is_behind = || share(&own) == 0 || share(&own.plus(need)) <= member.fair[scope] + ROUNDING;
+            taken + ROUNDING < owner.allowed[scope] || (taken <= owner.allowed[scope] + ROUNDING && is_behind())
         };
         self.may_claim(framework, &waiting.role, earlier, need)
             && (self.owners.is_empty()
@@ -175,14 +175,14 @@ impl FairShares {
 
     /// Whether the framework would be within its fair share if it used so much more.
     pub(super) fn has_room_for(&self, framework: &FrameworkId, role: &Role, need: &Quantities) -> bool {
-        let (share, fair) = self.compare(framework, role, need, |member| member.used.plus(need));
+        let (share, fair) = self.share_and_fair(framework, role, need, |member| member.used.plus(need));
         share <= fair + ROUNDING
     }
 
     /// Whether the earmark's framework stays within its fair share with all its earmarks. If so, it will not be asked
     /// to give that room back.
     pub(super) fn covers_claims(&self, Earmark { framework, role, need, .. }: &Earmark) -> bool {
-        let (share, fair) = self.compare(framework, role, need, |member| member.used.plus(&member.claimed));
+        let (share, fair) = self.share_and_fair(framework, role, need, |member| member.used.plus(&member.claimed));
         share <= fair + ROUNDING
     }
 
@@ -199,25 +199,25 @@ impl FairShares {
             Some(part) => part.used.plus(&part.claimed).plus(need),
             None => member.used.plus(&member.claimed).plus(need),
         };
-        let (others, _) = self.compare(&other.framework, &other.role, need, |member| member.used.clone());
-        self.compare(framework, &waiting.role, need, taken).0 <= others
+        let (others, _) = self.share_and_fair(&other.framework, &other.role, need, |member| member.used.clone());
+        self.share_and_fair(framework, &waiting.role, need, taken).0 <= others
     }
 
     pub(super) fn is_above(&self, framework: &FrameworkId, role: &Role, about: &Quantities) -> bool {
-        let (share, fair) = self.compare(framework, role, about, |member| member.used.clone());
+        let (share, fair) = self.share_and_fair(framework, role, about, |member| member.used.clone());
         share > fair + ROUNDING
     }
 
     /// Whether the framework would still have its fair share without these amounts.
     pub(super) fn can_spare(&self, framework: &FrameworkId, role: &Role, amounts: &Quantities) -> bool {
-        let (share, fair) = self.compare(framework, role, amounts, |member| member.used.minus(amounts));
+        let (share, fair) = self.share_and_fair(framework, role, amounts, |member| member.used.minus(amounts));
         share + ROUNDING >= fair
     }
 
     /// How much of its fair share the framework uses or has earmarked. The lowest is served first.
     pub(super) fn rank(&self, framework: &FrameworkId, role: &Role) -> u128 {
         let (share, fair) =
-            self.compare(framework, role, &Quantities::default(), |member| member.used.plus(&member.claimed));
+            self.share_and_fair(framework, role, &Quantities::default(), |member| member.used.plus(&member.claimed));
         share * WHOLE / fair.max(1)
     }
 
@@ -299,11 +299,12 @@ fn add_roles<'a>(
         let parent = role.parent().and_then(|parent| Some(roles.get(&parent)?.whole)).unwrap_or(Division::ROOT);
         let node = cluster.roles.get(role);
         let limit = node.map(|node| &node.limit).filter(|limit| limit.get(&ResourceName::Cpus).is_some());
-        let most = limit.map(|limit| dominant(&limit.iter().cloned().collect(), total).max(dominant(used, total)));
-        let whole = tree.add_branch(parent, node.map_or(WEIGHT_DEFAULT_MILLI, |node| node.weight_milli), most);
+        let limit_share =
+            limit.map(|limit| dominant(&limit.iter().cloned().collect(), total).max(dominant(used, total)));
+        let whole = tree.add_branch(parent, node.map_or(WEIGHT_DEFAULT_MILLI, |node| node.weight_milli), limit_share);
         if let Some(node) = node {
             // The role keeps what it uses of its guarantee.
-            tree.keep(whole, &used.minus(&used.minus(&node.guarantee)));
+            tree.raise_minimum(whole, &used.minus(&used.minus(&node.guarantee)));
         }
         let frameworks = tree.add_branch(whole, WEIGHT_DEFAULT_MILLI, None);
         roles.insert(role, RoleBranches { whole, frameworks });

@@ -136,17 +136,17 @@ fn within_bounds(
         return usable.clone();
     }
     let headroom = cluster.room(role);
-    let has = earmark.kept.unreserved();
+    let held = earmark.kept.unreserved();
     // The earmark may ignore the guarantees of other roles only for resources that its own guarantee names.
     let is_guaranteed = |name: &ResourceName| {
         let mut nodes = ancestors(role).filter_map(|above| cluster.roles.get(&above));
         priority == Priority::Guarantee && nodes.any(|node| node.guarantee.get(name) > Scalar::ZERO)
     };
     let beside_guarantees =
-        |name: &ResourceName, more: Scalar| (name.clone(), (has.scalar(name) + more).max(earmark.inherited.get(name)));
+        |name: &ResourceName, more: Scalar| (name.clone(), (held.scalar(name) + more).max(earmark.inherited.get(name)));
     let mut bounds = Vec::new();
     for (name, more) in headroom.limit.iter() {
-        bounds.push((name.clone(), has.scalar(name) + *more));
+        bounds.push((name.clone(), held.scalar(name) + *more));
     }
     for (name, more) in headroom.spare.iter().filter(|(name, _)| !is_guaranteed(name)) {
         bounds.push(beside_guarantees(name, *more));
@@ -168,9 +168,9 @@ fn take(resources: &Resources, wanted: &Quantities) -> Resources {
     let mut wanted = wanted.clone();
     let mut taken = Vec::new();
     for resource in reserved.chain(unreserved) {
-        if let Value::Scalar(has) = resource.value {
+        if let Value::Scalar(available) = resource.value {
             let name = &resource.kind.name;
-            let amount = wanted.get(name).min(has);
+            let amount = wanted.get(name).min(available);
             wanted.set(name, wanted.get(name).saturating_sub(amount));
             taken.push(Resource { kind: resource.kind.clone(), value: Value::Scalar(amount) });
         }

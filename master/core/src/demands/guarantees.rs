@@ -23,7 +23,7 @@ pub(super) struct Guarantees {
     free_when_tried: Quantities,
     /// The agents that keep parts.
     agents: BTreeSet<AgentId>,
-    next_move: Monotonic,
+    next_rotation: Monotonic,
     /// Whether a role or an agent has changed. The next round must not wait for a pass then.
     is_outdated: bool,
     /// The position of the agent that is preferred among equals.
@@ -100,17 +100,17 @@ impl Planner {
         let now = cluster.now.monotonic;
         let unused = unused_guarantees(cluster);
         let state = &mut self.guarantees;
-        let moves = !unused.is_empty() && now >= state.next_move;
+        let is_rotation_due = !unused.is_empty() && now >= state.next_rotation;
         let is_done =
             unused == state.placed || (unused == state.tried && cluster.agents.free.fits_in(&state.free_when_tried));
-        if !moves && is_done && state.agents.iter().all(|id| has_room_for_parts(cluster, id)) {
+        if !is_rotation_due && is_done && state.agents.iter().all(|id| has_room_for_parts(cluster, id)) {
             return Vec::new();
         }
-        if moves {
+        if is_rotation_due {
             // Guarantees rotate among equally good agents, because a waiting task may only be able to run on their
             // present one.
             state.first = state.first.wrapping_add(state.agents.len());
-            state.next_move = now + USE_WITHIN;
+            state.next_rotation = now + USE_WITHIN;
         }
         let mut parts = PartsByAgent::new();
         state.placed.clear();

@@ -143,7 +143,7 @@ pub(super) fn owners(cluster: Cluster<'_>, members: &mut Members) -> Vec<Owner> 
     let mut numbers = BTreeMap::new();
     // These users wait in each role. `None` stands for all frameworks that do not belong to a user.
     let mut waiting = BTreeMap::<&Role, BTreeSet<Option<usize>>>::new();
-    let mut count = |key, used: &Quantities, claimed: &Quantities| {
+    let mut add_to_owner = |key, used: &Quantities, claimed: &Quantities| {
         let number = *numbers.entry(key).or_insert(owners.len());
         owners.resize_with(numbers.len(), Owner::default);
         owners[number].taken.join(&used.plus(claimed));
@@ -155,13 +155,13 @@ pub(super) fn owners(cluster: Cluster<'_>, members: &mut Members) -> Vec<Owner> 
         }
         let waiting = waiting.entry(role).or_default();
         if let Some(name) = cluster.roles.owner_at(member.slot) {
-            member.owner = Some(count((role, name), &member.used, &member.claimed));
+            member.owner = Some(add_to_owner((role, name), &member.used, &member.claimed));
         }
         if !member.own_wanted().as_ref().unwrap_or(&member.used).is_empty() {
             waiting.insert(member.owner);
         }
         for (name, part) in &mut member.parts {
-            part.owner = count((role, name.as_str()), &part.used, &part.claimed);
+            part.owner = add_to_owner((role, name.as_str()), &part.used, &part.claimed);
             if !part.wanted.is_empty() {
                 waiting.insert(Some(part.owner));
             }

@@ -31,7 +31,7 @@ pub(super) struct Comparison<'a> {
     present: Wait,
     /// No estimate for other agents counts as shorter than this. It grows with each move, so that new tasks cannot
     /// attract a demand for ever.
-    least: Duration,
+    estimate_min: Duration,
     /// Whether users may have seen a latest start. If so, the start may only become earlier.
     is_promised: bool,
 }
@@ -42,7 +42,7 @@ impl Comparison<'_> {
             (false, false) => other.time + ANSWER_TIME < self.present.time,
             (true, false) if self.is_promised => false,
             (false, true) => other.time < self.present.time / GAIN_MIN,
-            (true, _) => other.time.max(self.least) < self.present.time / GAIN_MIN,
+            (true, _) => other.time.max(self.estimate_min) < self.present.time / GAIN_MIN,
         }
     }
 }
@@ -77,7 +77,7 @@ impl Planner {
         let now = cluster.now.monotonic;
         let waiting = &self.lists[framework].waiting[id];
         let mut right = waiting.right.unwrap_or(Right::new(now));
-        let least = right.moved.since(right.since).max(ANSWER_TIME);
+        let estimate_min = right.moved.since(right.since).max(ANSWER_TIME);
         if !self.is_idling(waiting) {
             right.idle_since = now;
         }
@@ -86,7 +86,8 @@ impl Planner {
         let mut may_move = true;
         let mut is_paused = false;
         for (present, group) in self.longest_waits_first(cluster, pass, waiting) {
-            let comparison = Comparison { group: &group, present, least, is_promised: right.compare_at.is_some() };
+            let comparison =
+                Comparison { group: &group, present, estimate_min, is_promised: right.compare_at.is_some() };
             let is_expired = has_idled && present.is_estimate && group[0].priority > Priority::Guarantee;
             if may_move
                 && !is_expired

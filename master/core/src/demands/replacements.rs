@@ -140,9 +140,8 @@ impl Planner {
             if tasks > 0 {
                 missing -= tasks;
                 let need = need_on(demand, id, agent);
-                let agent = id.clone();
                 choices.push(Choice {
-                    agent,
+                    agent: id.clone(),
                     need,
                     tasks,
                     is_free: false,

@@ -113,12 +113,12 @@ impl Planner {
             let amounts = worker.resources().quantities();
             let lost = losses.of_member(pool, &worker.role);
             // A pool with a share of 6.5 workers gives up its seventh, if the framework stays within its own share.
-            let is_odd = lost.is_empty()
+            let rounds_share_down = lost.is_empty()
                 && shares.is_above(pool, &worker.role, &amounts)
                 && shares.has_room_for(id, role, &gained.plus(&amounts));
             if !leaving.contains(&key)
                 && !amounts.fits_in(&free)
-                && (is_odd || shares.can_spare(pool, &worker.role, &lost.plus(&amounts)))
+                && (rounds_share_down || shares.can_spare(pool, &worker.role, &lost.plus(&amounts)))
                 && shares.may_claim(id, role, &gained, &amounts)
                 && keeps_guarantees(cluster.roles, shares, &worker.role, role, |above| {
                     losses.of_role(above).plus(&amounts)

@@ -15,9 +15,9 @@ use proto_types::{AgentId, FrameworkId, ResourceName, Resources, Scalar, time::M
 
 /// A turn lasts this many times as long as the earmark has waited. An earmark waits for less than the length of a task,
 /// so after a turn of only one wait, the next earmark could always be made before the next task ends.
-const WAITS: u32 = 2;
+const TURN_IN_WAITS: u32 = 2;
 /// Others can prolong a turn, but a framework yields at most this many times as long as its own earmark has waited.
-const WAITS_MAX: u32 = 3;
+const YIELD_IN_WAITS_MAX: u32 = 3;
 
 #[derive(Debug)]
 pub(super) struct Turn {
@@ -36,9 +36,9 @@ impl Planner {
         }
         let waited = now.since(earmark.made);
         if let Some(list) = self.lists.get_mut(&earmark.framework) {
-            list.yields_until = list.yields_until.max(now + waited * WAITS_MAX);
+            list.yields_until = list.yields_until.max(now + waited * YIELD_IN_WAITS_MAX);
         }
-        let until = self.turn.as_ref().map_or(now, |turn| turn.until).max(now + waited * WAITS);
+        let until = self.turn.as_ref().map_or(now, |turn| turn.until).max(now + waited * TURN_IN_WAITS);
         self.turn = Some(Turn { until, agent: earmark.agent.clone() });
     }
 

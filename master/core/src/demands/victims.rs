@@ -202,7 +202,7 @@ impl<'a> VictimSearch<'a> {
             return false;
         };
         let lack = self.lack_of(earmark, agent);
-        let guarantee = guarantee.filter(|role| self.is_covered(&lack, role));
+        let guarantee = guarantee.filter(|role| self.may_reclaim(&lack, role));
         let first = added.len();
         let mut freed = Quantities::default();
         for victim in self.candidates(earmark, agent, guarantee, &lack) {
@@ -302,7 +302,7 @@ impl<'a> VictimSearch<'a> {
     }
 
     /// Every task needs some CPUs, memory and disk. Other resources are only taken back if the guarantee names them.
-    fn is_covered(&self, lack: &Quantities, role: &Role) -> bool {
+    fn may_reclaim(&self, lack: &Quantities, role: &Role) -> bool {
         lack.iter().all(|(name, _)| {
             matches!(name, ResourceName::Cpus | ResourceName::Mem | ResourceName::Disk)
                 || self.cluster.roles.get(role).is_some_and(|node| node.guarantee.get(name) > Scalar::ZERO)
@@ -369,12 +369,12 @@ impl<'a> VictimSearch<'a> {
         }
         let lost = self.losses.of_member(framework, role).plus(&victim.amounts);
         self.shares.is_above(framework, role, &victim.amounts)
-            && (self.shares.can_spare(framework, role, &lost) || self.has_turn(earmark, victim, &lost))
+            && (self.shares.can_spare(framework, role, &lost) || self.may_go_below_share(earmark, victim, &lost))
     }
 
     /// Whether the earmark may take the victim's framework below its share. Two pools could take a single worker from
     /// each other for ever, so a pool keeps its last worker against another pool until it has had time to use it.
-    fn has_turn(&self, earmark: &Earmark, victim: &Victim<'_>, lost: &Quantities) -> bool {
+    fn may_go_below_share(&self, earmark: &Earmark, victim: &Victim<'_>, lost: &Quantities) -> bool {
         let frameworks = self.cluster.frameworks;
         let has_nothing = frameworks.get(&earmark.framework).is_some_and(|taker| taker.active_tasks == 0);
         let keeps_a_task = frameworks.get(&victim.key.framework).is_some_and(|giver| !giver.used.fits_in(lost));

@@ -24,7 +24,7 @@ const LONG_AFTER: Duration = Duration::from_secs(300);
 /// wait.
 const TURNOVERS: u64 = 3;
 /// Idle room is shown after [`crate::Config::keep_room_for`], divided by this number.
-const IDLE_PART: u32 = 6;
+const IDLE_DIVISOR: u32 = 6;
 /// Finding the holders looks at many agents, so it is done for this many demands of a framework.
 const SHOWN_MAX: usize = 5;
 /// For the same reason, only this many unmet guarantees of schedulers without demands are shown.
@@ -98,7 +98,7 @@ impl Planner {
         let passed_by = self.launched - waiting.launched_before;
         let idle = self.earmarks.of(waiting).fold(Quantities::default(), |sum, earmark| sum.plus(&earmark.collected()));
         let is_passed = waited >= LONG_AFTER && passed_by > TURNOVERS * running;
-        let is_idle = !idle.is_empty() && waited >= keep_room_for / IDLE_PART;
+        let is_idle = !idle.is_empty() && waited >= keep_room_for / IDLE_DIVISOR;
         let is_long = match waiting.obstacle {
             None | Some(Obstacle::Unused | Obstacle::Turn) => {
                 (is_idle && waited >= keep_room_for)

@@ -104,7 +104,9 @@ fn a_role_has_the_shares_of_the_roles_below_it() {
     let Ok(OperatorReply::Shares(shares)) = cluster.world.operate(OperatorCall::ListShares) else {
         panic!("no shares")
     };
-    let of = |name| shares.iter().find(|one| one.role == role(name)).map(|one| [one.held, one.fair, one.guaranteed]);
+    let of = |name| {
+        shares.iter().find(|share| share.role == role(name)).map(|share| [share.held, share.fair, share.guaranteed])
+    };
     assert_eq!(["team", "team/b", "web"].map(of), [[1000, 750, 0], [0, 375, 0], [0, 250, 125]].map(Some));
 }
 

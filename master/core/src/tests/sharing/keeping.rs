@@ -297,7 +297,10 @@ fn a_wide_task_gets_room_although_its_framework_fills_its_share_with_small_ones(
     cluster.world.call(&jobs.scheduler, Call::SetDemands(SetDemands { demands, ..SetDemands::default() })).unwrap();
     let connection = jobs.scheduler.connection;
     cluster.run_scaled(12);
-    let is_for_wide = |(_, event): &(u64, Event)| matches!(event, Event::Offers(_, all) if all.iter().flat_map(|one| &one.kept).any(|kept| kept.purpose.demand() == Some("wide")));
+    let is_for_wide = |(_, event): &(u64, Event)| {
+        let Event::Offers(_, details) = event else { return false };
+        details.iter().flat_map(|offer| &offer.kept).any(|kept| kept.purpose.demand() == Some("wide"))
+    };
     assert!(cluster.world.events[&connection].iter().any(is_for_wide));
 }
 
@@ -309,7 +312,7 @@ fn two_guarantees_on_one_agent_are_offered_in_the_same_round() {
         cluster.add(name, 1, "cpus:2", FOREVER);
     }
     cluster.world.allocate();
-    assert!(cluster.workloads.values().all(|one| cluster.world.offers(&one.scheduler).len() == 1));
+    assert!(cluster.workloads.values().all(|workload| cluster.world.offers(&workload.scheduler).len() == 1));
 }
 
 #[test]

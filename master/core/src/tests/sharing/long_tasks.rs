@@ -158,8 +158,9 @@ fn room_behind_a_task_that_never_ends_is_idle_up_to_the_limit() {
         "{reason}"
     );
     assert!(reason.contains("The oldest task in its way belongs to endless."), "{reason}");
-    let old =
-        |cluster: &Cluster| cluster.world.master.agents.iter().filter(|(_, one)| !one.services.old.is_empty()).count();
+    let old = |cluster: &Cluster| {
+        cluster.world.master.agents.iter().filter(|(_, agent)| !agent.services.old.is_empty()).count()
+    };
     assert_eq!(old(&cluster), 1);
     cluster.end(0);
     assert_eq!(old(&cluster), 0);

@@ -152,10 +152,15 @@ impl Cluster {
     fn problem(&self, kind: ProblemKind) -> Option<Problem> {
         let mut detector = ProblemDetector::default();
         let now = self.world.now;
-        for (id, one) in self.world.master.frameworks.iter() {
-            detector.note_framework(id, None, Some(&Arc::new(one.view(crate::Config::default().store_budget))), now);
+        for (id, framework) in self.world.master.frameworks.iter() {
+            detector.note_framework(
+                id,
+                None,
+                Some(&Arc::new(framework.view(crate::Config::default().store_budget))),
+                now,
+            );
         }
-        detector.problems(&Observations::default(), now).into_iter().find(|one| one.kind == kind)
+        detector.problems(&Observations::default(), now).into_iter().find(|problem| problem.kind == kind)
     }
 
     fn set_role(&mut self, name: &str, change: RoleChange) {
@@ -172,11 +177,15 @@ impl Cluster {
     }
 
     fn run(&mut self, seconds: u64) {
-        (0..seconds * 4).for_each(|_| self.tick());
+        for _ in 0..seconds * 4 {
+            self.tick();
+        }
     }
 
     fn run_scaled(&mut self, seconds: u64) {
-        (0..seconds * 4).for_each(|_| self.scaled_tick());
+        for _ in 0..seconds * 4 {
+            self.scaled_tick();
+        }
     }
 
     /// With long tasks, the clock skips all but two ticks. The timers that expire meanwhile fire before tasks end.
@@ -215,14 +224,17 @@ impl Cluster {
 
     fn answer_offers(&mut self) {
         self.world.effects.clear();
-        let awake: Vec<_> = self.workloads.iter().filter(|(_, one)| !one.is_frozen).map(|(name, _)| *name).collect();
+        let awake: Vec<_> =
+            self.workloads.iter().filter(|(_, workload)| !workload.is_frozen).map(|(name, _)| *name).collect();
         loop {
             self.world.allocate();
             if awake.iter().filter(|name| self.answer(name)).count() == 0 {
                 break;
             }
         }
-        awake.iter().for_each(|name| self.declare(name));
+        for name in awake {
+            self.declare(name);
+        }
     }
 
     fn is_killed(&self, task: &Running) -> bool {
@@ -232,7 +244,10 @@ impl Cluster {
     fn is_over(&self, task: &Running) -> bool {
         let workload = &self.workloads[task.name];
         let is_release = |(_, event): &&(u64, Event)| matches!(event, Event::Release(_));
-        let names_task = |(_, event): &(u64, Event)| matches!(event, Event::Release(all) if all.iter().any(|one| one.task == task.key.task));
+        let names_task = |(_, event): &(u64, Event)| {
+            let Event::Release(requests) = event else { return false };
+            requests.iter().any(|request| request.task == task.key.task)
+        };
         let is_released = self.world.master.planner.is_asked_to_end(&task.key)
             && workload.releases
             && !workload.ignores_requests
@@ -256,42 +271,42 @@ impl Cluster {
     }
 
     fn declare(&mut self, name: &str) {
-        let one = &self.workloads[name];
-        if !one.is_old {
-            let demands = std::iter::once(&one.demand).chain(&one.further).cloned().collect();
-            let call = SetDemands { version: 0, demands, releases_tasks: one.releases };
-            self.world.call(&one.scheduler, Call::SetDemands(call)).unwrap();
+        let workload = &self.workloads[name];
+        if !workload.is_old {
+            let demands = std::iter::once(&workload.demand).chain(&workload.further).cloned().collect();
+            let call = SetDemands { version: 0, demands, releases_tasks: workload.releases };
+            self.world.call(&workload.scheduler, Call::SetDemands(call)).unwrap();
         }
     }
 
     /// Returns whether there were offers.
     fn answer(&mut self, name: &'static str) -> bool {
-        let one = self.workloads.get_mut(name).unwrap();
-        let offers = self.world.master.offers.iter().filter(|offer| offer.framework == one.scheduler.id);
+        let workload = self.workloads.get_mut(name).unwrap();
+        let offers = self.world.master.offers.iter().filter(|offer| offer.framework == workload.scheduler.id);
         let offers: Vec<_> = offers.map(|offer| (**offer).clone()).collect();
-        let size = one.demand.resources.clone();
+        let size = workload.demand.resources.clone();
         let fits =
             |offer: &proto_types::Offer| crate::demands::placement::tasks_in(&size, &offer.resources.quantities());
-        let waits = one.declines_all
-            || one.demand.delayed
-            || (one.demand.all_at_once && offers.iter().map(fits).sum::<u32>() < one.demand.count);
+        let waits = workload.declines_all
+            || workload.demand.delayed
+            || (workload.demand.all_at_once && offers.iter().map(fits).sum::<u32>() < workload.demand.count);
         for offer in &offers {
             let agent = self.agents.iter().position(|agent| agent.id == offer.agent).unwrap();
-            let count = if waits || !one.demand.admits(&offer.agent, &offer.agent_info) {
+            let count = if waits || !workload.demand.admits(&offer.agent, &offer.agent_info) {
                 0
             } else {
-                fits(offer).min(one.demand.count)
+                fits(offer).min(workload.demand.count)
             };
-            let tasks: Vec<_> = (0..count).map(|_| one.next_task()).collect();
+            let tasks: Vec<_> = (0..count).map(|_| workload.next_task()).collect();
             if tasks.is_empty() {
-                self.world.decline(&one.scheduler, std::slice::from_ref(offer), secs(5));
+                self.world.decline(&workload.scheduler, std::slice::from_ref(offer), secs(5));
                 continue;
             }
-            for verdict in self.world.accept(&one.scheduler, std::slice::from_ref(offer), vec![launch(&tasks)]) {
+            for verdict in self.world.accept(&workload.scheduler, std::slice::from_ref(offer), vec![launch(&tasks)]) {
                 assert_eq!(verdict.result, Ok(()));
                 // Tasks that end together would free large pieces by themselves.
-                let end =
-                    self.world.now.monotonic + (one.length - TICK * SCALE.get() * (self.world.number() % 7) as u32);
+                let end = self.world.now.monotonic
+                    + (workload.length - TICK * SCALE.get() * (self.world.number() % 7) as u32);
                 self.tasks.push(Running {
                     name,
                     key: TaskKey { framework: offer.framework.clone(), task: verdict.task },
@@ -313,7 +328,9 @@ impl Cluster {
     fn fail_over(&mut self, places: Vec<KeptPlace>) {
         self.world.fail_over();
         self.tasks.clear();
-        self.workloads.values_mut().for_each(|workload| workload.is_frozen = true);
+        for workload in self.workloads.values_mut() {
+            workload.is_frozen = true;
+        }
         self.world.places = places;
         for agent in &mut self.agents {
             *agent = self.world.register(Some(&agent.id), AGENT, Vec::new());
@@ -323,11 +340,14 @@ impl Cluster {
     /// A new leader, to which the agents return with their tasks.
     fn fail_over_with_tasks(&mut self) {
         self.world.fail_over();
-        self.workloads.values_mut().for_each(|workload| workload.is_frozen = true);
+        for workload in self.workloads.values_mut() {
+            workload.is_frozen = true;
+        }
         for (index, agent) in self.agents.iter_mut().enumerate() {
             let held = |task: &Running| {
-                let one = &self.workloads[task.name];
-                let mut held = self.world.held(&task.key, &one.demand.resources.to_string(), TaskState::Staging, &[]);
+                let workload = &self.workloads[task.name];
+                let mut held =
+                    self.world.held(&task.key, &workload.demand.resources.to_string(), TaskState::Staging, &[]);
                 held.role = role(task.name);
                 held.latest.sequence = 0;
                 held

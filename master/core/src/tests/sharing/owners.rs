@@ -44,7 +44,9 @@ impl Cluster {
         let mut sums = [0; N];
         for _ in 0..80 {
             self.scaled_tick();
-            sums.iter_mut().zip(names).for_each(|(sum, name)| *sum += self.running(name));
+            for (sum, name) in sums.iter_mut().zip(names) {
+                *sum += self.running(name);
+            }
         }
         sums.map(|sum| sum as f64 / 80.0)
     }
@@ -72,7 +74,9 @@ fn assert_near<const N: usize>(means: [f64; N], expected: [u8; N]) {
 fn starting_more_schedulers_gains_nothing() {
     for is_old in [false, true] {
         let mut cluster = Cluster::new(3);
-        ["a", "b", "c"].into_iter().for_each(|name| cluster.start(name, "user:ann").is_old = is_old);
+        for name in ["a", "b", "c"] {
+            cluster.start(name, "user:ann").is_old = is_old;
+        }
         cluster.run_scaled(2);
         cluster.start("ben", "user:ben").is_old = is_old;
         assert_near(cluster.means(["a", "b", "c", "ben"]), [2, 2, 2, 6]);
@@ -81,14 +85,18 @@ fn starting_more_schedulers_gains_nothing() {
 
 fn schedulers_with_less_than_a_task_each_do_not_all_round_up() {
     let mut cluster = Cluster::new(2);
-    "abcdefghij".split_inclusive(|_| true).for_each(|name| _ = cluster.start(name, "user:ann"));
+    for name in "abcdefghij".split_inclusive(|_| true) {
+        cluster.start(name, "user:ann");
+    }
     cluster.start("ben", "user:ben");
     assert_near(cluster.means(["ben"]), [4]);
 }
 
 fn without_users_each_framework_has_one_share() {
     let mut cluster = Cluster::new(3);
-    ["a", "b"].into_iter().for_each(|name| _ = cluster.start(name, "anonymous"));
+    for name in ["a", "b"] {
+        cluster.start(name, "anonymous");
+    }
     cluster.start("batch", BATCH).work_for(&["ann", "ben", "eve"]);
     assert_near(cluster.means(["a", "b", "batch"]), [4, 4, 4]);
 }
@@ -107,7 +115,9 @@ fn two_pools_of_one_user_share_equally() {
 fn a_service_gets_the_shares_of_all_users_that_it_works_for() {
     for is_old in [false, true] {
         let mut cluster = Cluster::new(4);
-        ["a", "b"].into_iter().for_each(|name| cluster.start(name, "user:ann").is_old = is_old);
+        for name in ["a", "b"] {
+            cluster.start(name, "user:ann").is_old = is_old;
+        }
         cluster.run_scaled(2);
         cluster.start("batch", BATCH).work_for(&["ben", "eve", "joe"]);
         assert_near(cluster.means(["a", "b", "batch"]), [2, 2, 12]);
@@ -176,7 +186,9 @@ fn a_gpu_job_leaves_its_role_user_and_framework_their_cpus() {
         let mut cluster = Cluster::of(&[AGENT, "cpus:4;mem:8192;gpus:1"]);
         cluster.add("jobs", 1, "cpus:1;gpus:1", FOREVER).is_old = is_old;
         cluster.add("map", 0, "cpus:1", 4).is_old = is_old;
-        starters.into_iter().flatten().zip(["jobs", "map"]).for_each(|(by, name)| _ = cluster.take_over(name, by));
+        for (by, name) in starters.into_iter().flatten().zip(["jobs", "map"]) {
+            cluster.take_over(name, by);
+        }
         cluster.until_running("jobs", 1);
         for one in cluster.workloads.values_mut() {
             one.demand = Demand::new("work", &"cpus:1".parse().unwrap(), MANY);

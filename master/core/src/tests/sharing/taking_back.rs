@@ -298,7 +298,7 @@ fn a_guarantee_takes_the_resources_of_an_executor_after_its_tasks() {
     cluster.add("web", 1, "cpus:1", FOREVER);
     cluster.run(5);
     let shutdown = ToAgent::ShutdownExecutor(scheduler.id.clone(), id.clone());
-    let sent = cluster.world.to_agents[&cluster.agents[0].link].iter().filter(|one| **one == shutdown).count();
+    let sent = cluster.world.to_agents[&cluster.agents[0].link].iter().filter(|message| **message == shutdown).count();
     assert_eq!((cluster.get("model").killed, sent), (1, 1));
     let exited = FromAgent::ExecutorExited { framework: scheduler.id, executor: id, message: String::new() };
     cluster.world.say(&cluster.agents[0], exited);

@@ -83,7 +83,8 @@ fn an_idle_one_costs_a_pool_few_workers() {
 fn a_lent_guarantee_takes_its_room_from_the_borrowers_and_not_from_them() {
     for agents in [&["cpus:8"][..], &["cpus:4"; 2]] {
         let mut cluster = Cluster::of(agents);
-        ["old", "web"].iter().for_each(|role| cluster.guarantee(role, "cpus:4"));
+        cluster.guarantee("old", "cpus:4");
+        cluster.guarantee("web", "cpus:4");
         cluster.reclaimable("jobs", 1);
         cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
         cluster.add("web", 0, "cpus:1", FOREVER);
