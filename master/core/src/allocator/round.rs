@@ -166,7 +166,10 @@ impl<'a> Round<'a> {
         Candidate { role, framework, slot, resources }: Candidate,
         kept: Option<KeptParts>,
     ) {
-        let Some(agent) = self.master.agents.get(id) else { return };
+        let Some(agent) = self.master.agents.get(id) else {
+            debug_assert!(false, "a candidate is only found on a known agent");
+            return;
+        };
         let offer = Arc::new(Offer {
             id: self.master.ids.offer(),
             framework,
@@ -203,7 +206,10 @@ impl<'a> Round<'a> {
 
     /// Publishes the offer, and adds it to its framework's batch. A full batch is sent at once.
     fn publish_and_batch(&mut self, offer: Arc<Offer>, details: OfferDetails, after: Option<LogIndex>) {
-        let Some(framework) = self.master.frameworks.change_unseen(&offer.framework) else { return };
+        let Some(framework) = self.master.frameworks.change_unseen(&offer.framework) else {
+            debug_assert!(false, "only a known framework is a candidate");
+            return;
+        };
         if framework.batch.is_empty() {
             self.served.push(offer.framework.clone());
         }

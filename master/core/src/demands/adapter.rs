@@ -177,7 +177,10 @@ impl Master {
     }
 
     fn store_periods(&mut self, id: &FrameworkId, periods: Vec<Demand>) {
-        let Some(framework) = self.frameworks.change_unseen(id) else { return };
+        let Some(framework) = self.frameworks.change_unseen(id) else {
+            debug_assert!(false, "the planner only stores the periods of a known framework");
+            return;
+        };
         framework.periods = periods;
         framework.written = Some(self.out.append(&framework.principal, framework.fact()));
         self.frameworks.with_periods.insert(id.clone());
@@ -186,7 +189,10 @@ impl Master {
 
     /// Reserves the agent or frees it, and takes its offers back from the frameworks that may no longer use it.
     fn reserve_for_period(&mut self, id: &AgentId, reserved_for: Option<(FrameworkId, String)>) {
-        let Some(agent) = self.agents.change_unseen(id) else { return };
+        let Some(agent) = self.agents.change_unseen(id) else {
+            debug_assert!(false, "the planner only reserves known agents");
+            return;
+        };
         agent.reserved_for = reserved_for;
         let mut foreign = Vec::new();
         for offer in agent.offers.iter().filter_map(|offer| self.offers.get(offer)) {

@@ -80,7 +80,10 @@ impl Planner {
 
     /// Takes the framework's places from its demands, and returns them in the order in which they are assigned again.
     pub(super) fn unassign_places(&mut self, framework: &FrameworkId) -> Vec<EarmarkId> {
-        let Some(list) = self.lists.get_mut(framework) else { return Vec::new() };
+        let Some(list) = self.lists.get_mut(framework) else {
+            debug_assert!(false, "a framework with demands or places has a list");
+            return Vec::new();
+        };
         for waiting in list.waiting.values_mut() {
             waiting.places = 0;
         }
