@@ -6,11 +6,11 @@ use super::{
     guarantees::unlent_on,
     moves::Comparison,
     pass::Pass,
-    placement::{Choice, EARMARKS_MAX, Search, need_on, per_agent, tasks_in, wastes_gpus},
+    placement::{Choice, EARMARKS_MAX, Search, Source, need_on, per_agent, tasks_in, wastes_gpus},
 };
 use crate::{agents::Agent, state::cluster::Cluster};
-use proto_types::{AgentId, resources::Quantities};
-use std::collections::BTreeSet;
+use proto_types::{AgentId, FrameworkId, Role, resources::Quantities};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What an agent's tasks use, grouped by how their room can become free.
 #[derive(Debug, Default)]
@@ -29,6 +29,10 @@ pub(super) struct Occupancy {
     reclaimable_services: Quantities,
     /// Tasks that have been told to stop. Their room is as good as free, so no others are stopped in their place.
     stopping: Quantities,
+    /// What each framework uses in each role, apart from services and from stopping or releasable tasks.
+    by_framework: BTreeMap<(FrameworkId, Role), Quantities>,
+    /// The part of that which belongs to frameworks that would demand it back.
+    contested: Quantities,
 }
 
 pub(super) struct Candidate {
@@ -40,6 +44,8 @@ pub(super) struct Candidate {
     in_time: u32,
     /// How many tasks fit while the workers of pools keep running.
     beside_workers: u32,
+    /// How many tasks fit without room that another demand would take back.
+    beside_contested: u32,
     /// How many tasks fit while the unused guarantees stay on this agent.
     beside_guarantees: u32,
     /// What earlier earmarks and unused guarantees need.
@@ -50,6 +56,8 @@ pub(super) struct Candidate {
     victims: Quantities,
     is_avoided: bool,
     wastes_gpus: bool,
+    /// Whether the room would come from another [`Source`] than the search prefers.
+    has_wrong_source: bool,
 }
 
 /// The cost of one more task on an agent. Lower is better, and earlier fields weigh more.
@@ -63,6 +71,8 @@ pub(super) struct Cost {
     wastes_gpus: bool,
     /// One victim can make room for several tasks, so an agent that already has victims goes first.
     is_first_with_victims: bool,
+    waits_for_wrong_source: bool,
+    waits_for_contested: bool,
     /// What the agent lacks, in thousandths of the task's scarcest resource.
     lack: u64,
 }
@@ -88,6 +98,8 @@ impl Candidate {
             needs_victims,
             is_first_with_victims: needs_victims && !waits_for_ends && !has_victims,
             wastes_gpus: self.wastes_gpus,
+            waits_for_wrong_source: waits_for_ends && self.has_wrong_source,
+            waits_for_contested: waits_for_ends && tasks > self.beside_contested,
             lack: thousandths(&lack, need),
         })
     }
@@ -184,10 +196,15 @@ impl Planner {
             None if priority == Priority::Guarantee => most,
             None => tasks_in(&need, &capacity.minus(&tasks.old)).saturating_sub(others.own),
         };
+        let own_tasks = tasks.by_framework.get(&(search.framework.clone(), role.clone()));
+        let has_own_room = own_tasks.is_some_and(|own| need.fits_in(own));
+        let source = if has_own_room { Source::OwnTasks } else { Source::OtherFrameworks };
         Some(Candidate {
+            has_wrong_source: source != search.source,
             most,
             in_time,
             beside_workers: tasks_in(&need, &capacity.minus(&tasks.workers).minus(&claimed)),
+            beside_contested: tasks_in(&need, &capacity.minus(&tasks.contested).minus(&claimed)),
             beside_guarantees: tasks_in(&need, &capacity.minus(&guarantees)).saturating_sub(others.own),
             claimed,
             unused,
@@ -286,6 +303,7 @@ impl Planner {
             } else if is_worker && self.is_releasable(cluster, &pass.shares, key) {
                 occupancy.releasable.add(&resources);
             } else {
+                occupancy.by_framework.entry((key.framework.clone(), task.role.clone())).or_default().add(&resources);
                 if cluster.age_of(task) >= cluster.config.keep_room_for && self.latest_end(cluster, key, task).is_none()
                 {
                     occupancy.old.add(&resources);
@@ -296,6 +314,11 @@ impl Planner {
                 if is_reclaimable {
                     occupancy.reclaimable.add(&resources);
                 }
+            }
+        }
+        for ((framework, role), used) in &occupancy.by_framework {
+            if pass.shares.waits_within_share(framework, role, used) {
+                occupancy.contested.join(used);
             }
         }
         for executor in agent.executors.values() {

@@ -85,21 +85,26 @@ impl<'a> Division<'a> {
         children.map(|child| (child.fair > child.minimum, child.fair)).max().map_or(0, |(_, fair)| fair)
     }
 
-    /// Shares of different dominant resources can add up to more than one cluster. As in DRF, they grow until a resource
-    /// is used up.
-    pub(super) fn divide(&mut self) {
+    /// Shares of different dominant resources can add up to more than one cluster. As in DRF, they grow until a
+    /// resource is used up. But the totals do not show whether tasks fit together on the agents, so the shares only
+    /// grow up to `held`, which is the sum of the shares that running tasks have.
+    pub(super) fn divide(&mut self, held: u128) {
         self.sum_and_sort();
         self.branches[Self::ROOT].fair = WHOLE.max(self.branches[Self::ROOT].minimum);
         for _ in 0..DIVISIONS_MAX {
             for parent in 0..self.branches.len() {
                 self.divide_among_children(parent);
             }
-            let left = WHOLE.saturating_sub(self.share_given());
-            let root = &mut self.branches[Self::ROOT];
-            if left < LEFT_MIN || root.wanted <= root.fair {
+            let root = &self.branches[Self::ROOT];
+            let growth_max = held.saturating_sub(root.fair);
+            if growth_max < LEFT_MIN || root.wanted <= root.fair {
                 break;
             }
-            root.fair += left;
+            let left = WHOLE.saturating_sub(self.share_given());
+            if left < LEFT_MIN {
+                break;
+            }
+            self.branches[Self::ROOT].fair += left.min(growth_max);
         }
     }
 

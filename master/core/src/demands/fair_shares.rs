@@ -92,7 +92,7 @@ impl FairShares {
                 tree.raise_minimum(leaves[own_leaf], services);
             }
         }
-        tree.divide();
+        tree.divide(self.members.values().map(|member| dominant(&member.used, total)).sum());
         let mut allowed: Vec<_> = owners.iter().map(|branch| tree.fair(*branch)).collect();
         let mut leaves = leaves.into_iter().map(|leaf| tree.fair(leaf));
         let mut weights = self.weights.iter_mut();
@@ -146,6 +146,20 @@ impl FairShares {
         let (share, fair) = self.share_and_fair(framework, role, need, before);
         share + ROUNDING < fair
             || self.share_and_fair(framework, role, need, |member| before(member).plus(need)).0 <= fair + ROUNDING
+    }
+
+    /// Whether the framework is at least as near its fair share with `need` as without it, after it has got `earlier`.
+    pub(super) fn approaches_share(
+        &self,
+        framework: &FrameworkId,
+        role: &Role,
+        earlier: &Quantities,
+        need: &Quantities,
+    ) -> bool {
+        let taken = |member: &Member| member.used.plus(&member.claimed).plus(earlier);
+        let (before, fair) = self.share_and_fair(framework, role, need, taken);
+        let (after, _) = self.share_and_fair(framework, role, need, |member| taken(member).plus(need));
+        before.midpoint(after) <= fair + ROUNDING
     }
 
     /// Whether the framework may claim this room, and the demand's user has some share left too. A user who has exactly
@@ -206,6 +220,13 @@ impl FairShares {
     pub(super) fn is_above(&self, framework: &FrameworkId, role: &Role, about: &Quantities) -> bool {
         let (share, fair) = self.share_and_fair(framework, role, about, |member| member.used.clone());
         share > fair + ROUNDING
+    }
+
+    /// Whether the framework has demands and is not above its fair share. It then earmarks again what it loses.
+    pub(super) fn waits_within_share(&self, framework: &FrameworkId, role: &Role, about: &Quantities) -> bool {
+        let member = self.members.get(&(framework.clone(), role.clone()));
+        let wanted = member.and_then(|member| member.wanted.as_ref());
+        wanted.is_some_and(|wanted| !wanted.is_empty()) && !self.is_above(framework, role, about)
     }
 
     /// Whether the framework would still have its fair share without these amounts.

@@ -8,7 +8,7 @@ use super::{
     earmark::{EarmarkId, Priority, State},
     pass::Pass,
     pending::{Obstacle, PendingDemand, Right},
-    placement::{Choice, Search},
+    placement::{Choice, Search, Source},
     timing::{ANSWER_TIME, REPEAT_EVERY, RETURN_WITHIN, USE_WITHIN},
     wait_times::Wait,
 };
@@ -169,8 +169,9 @@ impl Planner {
         comparison: &Comparison<'_>,
     ) -> Option<Vec<Choice>> {
         let waiting = &self.lists[framework].waiting[id];
+        let priority = comparison.group[0].priority;
         let search =
-            Search { framework, waiting, priority: comparison.group[0].priority, comparison: Some(comparison) };
+            Search { framework, waiting, priority, source: Source::OtherFrameworks, comparison: Some(comparison) };
         let choices = self.choose_agents(cluster, pass, &search, waiting.tasks_at_once()).ok()?;
         let present: BTreeSet<_> = self.earmarks.in_group(comparison.group).map(|earmark| &earmark.agent).collect();
         if choices.iter().all(|choice| present.contains(&choice.agent)) {

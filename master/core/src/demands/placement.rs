@@ -1,4 +1,4 @@
-//! Chooses the agents for a demand's earmarks: those that lack least.
+//! Chooses the agents for a demand's earmarks, in the order of their [cost](super::candidates::Cost).
 
 use super::{
     Planner,
@@ -22,10 +22,20 @@ pub(super) const EARMARKS_MAX: u32 = 256;
 /// A search compares this many agents beyond one for each task, so that its cost does not grow with the cluster.
 const CANDIDATES_MIN: usize = 48;
 
+/// Whose tasks a new earmark should wait for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Source {
+    /// The framework's share should grow, which only the room of other frameworks can achieve.
+    OtherFrameworks,
+    /// The framework is as near its fair share as whole tasks allow. Others would have to take their room back.
+    OwnTasks,
+}
+
 pub(super) struct Search<'a> {
     pub(super) framework: &'a FrameworkId,
     pub(super) waiting: &'a PendingDemand,
     pub(super) priority: Priority,
+    pub(super) source: Source,
     /// A search that moves earmarks has a comparison. It only counts the room of tasks that end soon enough.
     pub(super) comparison: Option<&'a Comparison<'a>>,
 }

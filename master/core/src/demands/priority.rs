@@ -52,10 +52,12 @@ impl Planner {
         if self.yields_turn(shares, framework, waiting, cluster.now.monotonic) {
             return Err(Obstacle::Turn);
         }
-        if shares.may_earmark(framework, waiting, earlier, need) {
+        let is_first_earmark = earlier.is_empty() && waiting.earmarks.is_empty();
+        // One earmark keeps a demand from starving. Further ones must not take the framework away from its share.
+        let is_justified = is_first_earmark || shares.approaches_share(framework, &waiting.role, earlier, need);
+        if is_justified && shares.may_earmark(framework, waiting, earlier, need) {
             return Ok(if waiting.demand.service { Priority::Service } else { Priority::FairShare });
         }
-        let is_first_earmark = earlier.is_empty() && waiting.earmarks.is_empty();
         if is_first_earmark && (waiting.right.is_some() || list.has_passed_over(waiting)) {
             return Ok(Priority::FairShare);
         }

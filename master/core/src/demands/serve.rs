@@ -7,7 +7,7 @@ use super::{
     fair_shares::FairShares,
     pass::Pass,
     pending::{Obstacle, PendingDemand, Right},
-    placement::{Choice, EARMARKS_MAX, Search},
+    placement::{Choice, EARMARKS_MAX, Search, Source},
     priority::{Claim, guaranteeing_role},
     timing::UPDATE_TIME,
 };
@@ -145,7 +145,8 @@ impl Planner {
             }
             _ => (first?, (1..most).find(|earlier| priority_after(*earlier) != first).unwrap_or(most)),
         };
-        let search = Search { framework, waiting, priority, comparison: None };
+        let source = source_of(&pass.shares, framework, waiting, priority);
+        let search = Search { framework, waiting, priority, source, comparison: None };
         let choices = self.choose_agents(cluster, pass, &search, tasks)?;
         if choices.is_empty() {
             return Err(Obstacle::NoAgents);
@@ -169,7 +170,8 @@ impl Planner {
             Err(Obstacle::FairShare | Obstacle::Turn) => Priority::FairShare,
             expected => expected?,
         };
-        let search = Search { framework, waiting, priority: expected, comparison: None };
+        let source = source_of(&pass.shares, framework, waiting, expected);
+        let search = Search { framework, waiting, priority: expected, source, comparison: None };
         let choices = self.choose_agents(cluster, pass, &search, tasks)?;
         if choices.is_empty() {
             return Err(Obstacle::NoAgents);
@@ -183,6 +185,14 @@ impl Planner {
         };
         Ok(Grant { priority, choices })
     }
+}
+
+/// Decides whose room the demand's next earmarks should take. A guarantee may grow beyond the fair share.
+fn source_of(shares: &FairShares, framework: &FrameworkId, waiting: &PendingDemand, priority: Priority) -> Source {
+    let need = waiting.demand.resources.times(waiting.tasks_at_once());
+    let should_grow = priority == Priority::Guarantee
+        || shares.approaches_share(framework, &waiting.role, &Quantities::default(), &need);
+    if should_grow { Source::OtherFrameworks } else { Source::OwnTasks }
 }
 
 fn total_need(choices: &[Choice]) -> Quantities {

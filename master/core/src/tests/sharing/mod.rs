@@ -17,6 +17,7 @@ macro_rules! at_three_scales {
 }
 
 mod bounds;
+mod dominant_shares;
 mod explaining;
 mod keeping;
 mod long_tasks;

@@ -1,0 +1,169 @@
+//! Roles with endless queues of different tasks get the shares of dominant resource fairness (DRF).
+
+use super::*;
+use proptest::{prelude::*, sample::select};
+use std::collections::BTreeSet;
+
+at_three_scales![tasks_that_fill_an_agents_memory_get_half_of_the_agents,];
+
+const ROLES: [&str; 3] = ["a", "b", "c"];
+
+#[derive(Debug, Clone, Copy)]
+struct Size {
+    cpus: u32,
+    mem: u32,
+}
+
+impl Size {
+    fn resources(self) -> String {
+        format!("cpus:{};mem:{}", self.cpus, self.mem)
+    }
+
+    fn minus(self, other: Self) -> Option<Self> {
+        Some(Self { cpus: self.cpus.checked_sub(other.cpus)?, mem: self.mem.checked_sub(other.mem)? })
+    }
+}
+
+/// Equal agents, and the size of each role's tasks.
+#[derive(Debug, Clone)]
+struct Shape {
+    agents: usize,
+    agent: Size,
+    tasks: Vec<Size>,
+}
+
+impl Shape {
+    /// How many tasks each role runs on average. The roles arrive in turn, so the first one fills the cluster.
+    fn mean_tasks(&self) -> Vec<f64> {
+        const SAMPLES: u32 = 160;
+        let agent = self.agent.resources();
+        let mut cluster = Cluster::of(&vec![agent.as_str(); self.agents]);
+        for (name, size) in ROLES.into_iter().zip(&self.tasks) {
+            cluster.add(name, 100_000, &size.resources(), 4);
+            cluster.run_scaled(2);
+        }
+        cluster.run_scaled(12);
+        let mut means = vec![0.0; self.tasks.len()];
+        for _ in 0..SAMPLES {
+            cluster.scaled_tick();
+            for (mean, name) in means.iter_mut().zip(ROLES) {
+                *mean += cluster.running(name) as f64 / f64::from(SAMPLES);
+            }
+        }
+        means
+    }
+
+    /// How many tasks each role gets if all dominant shares grow together, until the next task cannot be packed.
+    fn fair_tasks(&self) -> Vec<u32> {
+        let mut counts = vec![0; self.tasks.len()];
+        loop {
+            let share_with_next = |role: &usize| {
+                let task = self.tasks[*role];
+                (counts[*role] + 1) * (task.cpus * self.agent.mem).max(task.mem * self.agent.cpus)
+            };
+            let lowest = (0..counts.len()).min_by_key(share_with_next).unwrap();
+            let mut more = counts.clone();
+            more[lowest] += 1;
+            if !self.can_pack(&more) {
+                return counts;
+            }
+            counts = more;
+        }
+    }
+
+    /// The lowest dominant share of any role, if the roles run so many tasks.
+    fn lowest_share(&self, counts: &[f64]) -> f64 {
+        let mut lowest = f64::MAX;
+        for (count, task) in counts.iter().zip(&self.tasks) {
+            let cpus = f64::from(task.cpus) / f64::from(self.agent.cpus);
+            let mem = f64::from(task.mem) / f64::from(self.agent.mem);
+            lowest = lowest.min(count * cpus.max(mem) / self.agents as f64);
+        }
+        lowest
+    }
+
+    /// Tries every way to put so many tasks of each role on the agents.
+    fn can_pack(&self, counts: &[u32]) -> bool {
+        let mut unplaced = BTreeSet::from([counts.to_vec()]);
+        for _ in 0..self.agents {
+            for counts in std::mem::take(&mut unplaced) {
+                self.fill_agent(self.agent, 0, counts, &mut unplaced);
+            }
+        }
+        unplaced.contains(&vec![0; counts.len()])
+    }
+
+    /// Adds what remains of `counts` after each way to fill the room with tasks of this role and the later ones.
+    fn fill_agent(&self, room: Size, role: usize, mut counts: Vec<u32>, unplaced: &mut BTreeSet<Vec<u32>>) {
+        let Some(task) = self.tasks.get(role) else {
+            unplaced.insert(counts);
+            return;
+        };
+        self.fill_agent(room, role + 1, counts.clone(), unplaced);
+        if counts[role] > 0
+            && let Some(rest) = room.minus(*task)
+        {
+            counts[role] -= 1;
+            self.fill_agent(rest, role, counts, unplaced);
+        }
+    }
+}
+
+fn assert_mean_tasks<const N: usize>(shape: &Shape, expected: [f64; N]) {
+    let means = shape.mean_tasks();
+    for (mean, expected) in means.iter().zip(expected) {
+        assert!((mean / expected - 1.0).abs() <= 0.1, "{means:?} in {shape:?}");
+    }
+}
+
+/// The cluster's totals would allow two thirds for each role, but no small task fits beside a large one.
+fn tasks_that_fill_an_agents_memory_get_half_of_the_agents() {
+    let agent = Size { cpus: 4, mem: 8192 };
+    let small = Size { cpus: 1, mem: 1024 };
+    let large = Size { cpus: 1, mem: 8000 };
+    assert_mean_tasks(&Shape { agents: 4, agent, tasks: vec![small, large] }, [8.0, 2.0]);
+    assert_mean_tasks(&Shape { agents: 4, agent, tasks: vec![large, small] }, [2.0, 8.0]);
+}
+
+/// A large task only starts if two small ones end for it, so the ranking alone would not give it more than half.
+#[test]
+fn tasks_that_fit_together_get_more_than_half_each() {
+    SCALE.set(150);
+    let agent = Size { cpus: 10, mem: 10_000 };
+    let tasks = vec![Size { cpus: 1, mem: 250 }, Size { cpus: 2, mem: 8000 }];
+    assert_mean_tasks(&Shape { agents: 4, agent, tasks }, [32.0, 4.0]);
+}
+
+#[test]
+fn two_roles_below_their_shares_take_room_from_the_third() {
+    SCALE.set(150);
+    let agent = Size { cpus: 4, mem: 8192 };
+    let tasks = vec![Size { cpus: 1, mem: 1024 }, Size { cpus: 1, mem: 8000 }, Size { cpus: 4, mem: 512 }];
+    assert_mean_tasks(&Shape { agents: 6, agent, tasks }, [8.0, 2.0, 2.0]);
+}
+
+fn sizes(cpus: &'static [u32], mem: &'static [u32]) -> impl Strategy<Value = Size> {
+    (select(cpus), select(mem)).prop_map(|(cpus, mem)| Size { cpus, mem })
+}
+
+/// One role has small tasks, and the tasks of the other need much memory. Either may arrive first.
+fn shapes() -> impl Strategy<Value = Shape> {
+    let small = sizes(&[1, 2], &[512, 1024, 2048]);
+    let large = sizes(&[1, 2, 3], &[6000, 7000, 8000]);
+    let tasks = (small, large).prop_map(|(small, large)| vec![small, large]).prop_shuffle();
+    let agent = select(vec![4, 8]).prop_map(|cpus| Size { cpus, mem: 8192 });
+    (3..=6_usize, agent, tasks).prop_map(|(agents, agent, tasks)| Shape { agents, agent, tasks })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 16, max_shrink_iters: 8, ..ProptestConfig::default() })]
+
+    /// DRF maximises the lowest share. Kept room is idle for a while, so the roles do not quite reach that.
+    #[test]
+    fn the_lowest_share_is_near_the_best_that_can_be_packed(shape in shapes()) {
+        SCALE.set(150);
+        let means = shape.mean_tasks();
+        let fair: Vec<_> = shape.fair_tasks().into_iter().map(f64::from).collect();
+        prop_assert!(shape.lowest_share(&means) >= 0.75 * shape.lowest_share(&fair), "{means:?} instead of {fair:?}");
+    }
+}
