@@ -23,11 +23,23 @@ pub(super) struct Change {
     pub(super) name: String,
     /// None: the test cannot know it, as after a rollback.
     pub(super) value: Option<String>,
+    /// The commands that may take this change back, because it belongs to a release that has not succeeded yet.
+    pub(super) undone_by: Vec<Undo>,
+}
+
+/// A command that brings a working release back, with its number of instances.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Undo {
+    /// The rollback of this app.
+    RollBack(String),
+    /// A new value of the secret. An app whose release does not work gets it with its working release.
+    SetSecret,
 }
 
 #[derive(Debug, Clone)]
 struct Write {
     value: Option<String>,
+    undone_by: Vec<Undo>,
     time: Period,
     outcome: Outcome,
 }
@@ -46,6 +58,8 @@ pub(super) struct Model {
     writes: BTreeMap<String, Vec<Write>>,
     /// From each backup until its restore had ended. The changes in between may be lost.
     restores: Vec<Period>,
+    /// Each such command, with the last time at which it may have taken effect.
+    undos: Vec<(Undo, u64)>,
     pub(super) jobs: Vec<Job>,
     /// The containers that were asked for.
     pub(super) containers: BTreeSet<String>,
@@ -61,7 +75,16 @@ impl Model {
 
     pub(super) fn write(&mut self, change: Change, time: Period, outcome: Outcome) {
         if outcome != Outcome::Refused {
-            self.writes.entry(change.name).or_default().push(Write { value: change.value, time, outcome });
+            let write = Write { value: change.value, undone_by: change.undone_by, time, outcome };
+            self.writes.entry(change.name).or_default().push(write);
+        }
+    }
+
+    pub(super) fn undo(&mut self, undo: Undo, end: u64, outcome: Outcome) {
+        match outcome {
+            Outcome::Done => self.undos.push((undo, end)),
+            Outcome::Unknown => self.undos.push((undo, end + LATE_MS)),
+            Outcome::Refused => {}
         }
     }
 
@@ -75,7 +98,12 @@ impl Model {
         let may_be_lost = |write: &Write| {
             self.restores.iter().any(|restore| write.time.end > restore.start && write.time.start < restore.end)
         };
-        let lasting = writes.iter().filter(|write| write.outcome == Outcome::Done && !may_be_lost(write));
+        let may_be_undone = |write: &Write| {
+            self.undos.iter().any(|(undo, end)| write.undone_by.contains(undo) && *end >= write.time.start)
+        };
+        let lasting = writes
+            .iter()
+            .filter(|write| write.outcome == Outcome::Done && !may_be_lost(write) && !may_be_undone(write));
         let Some(latest) = lasting.map(|write| write.time.start).max() else { return Ok(()) };
         let end = |write: &Write| write.time.end + if write.outcome == Outcome::Done { 0 } else { LATE_MS };
         let allowed: Vec<_> = writes.iter().filter(|write| end(write) >= latest).map(|write| &write.value).collect();
@@ -86,7 +114,8 @@ impl Model {
 
     /// The next round begins with the value that this one has ended with.
     pub(super) fn settle(&mut self, name: &str, value: &str, now: u64) {
-        let seen = Write { value: Some(value.to_owned()), time: now..now, outcome: Outcome::Done };
+        let seen =
+            Write { value: Some(value.to_owned()), undone_by: Vec::new(), time: now..now, outcome: Outcome::Done };
         self.writes.insert(name.to_owned(), vec![seen]);
     }
 }
@@ -95,7 +124,7 @@ impl Model {
 fn a_value_is_allowed_until_a_later_write_is_acknowledged() {
     let mut model = Model::default();
     let write = |model: &mut Model, value: &str, second: u64, outcome| {
-        let change = Change { name: "x".to_owned(), value: Some(value.to_owned()) };
+        let change = Change { name: "x".to_owned(), value: Some(value.to_owned()), undone_by: Vec::new() };
         model.write(change, second * 1000..second * 1000 + 1500, outcome);
     };
     let allowed =
@@ -111,4 +140,18 @@ fn a_value_is_allowed_until_a_later_write_is_acknowledged() {
     assert_eq!(allowed(&model), "abce");
     model.settle("x", "b", 100_000);
     assert_eq!(allowed(&model), "b");
+}
+
+#[harness::test]
+fn only_a_later_command_brings_back_the_values_before_a_bad_release() {
+    let mut model = Model::default();
+    model.settle("instances", "3", 0);
+    model.undo(Undo::SetSecret, 1_000, Outcome::Done);
+    let change = Change { name: "instances".to_owned(), value: Some("2".to_owned()), undone_by: vec![Undo::SetSecret] };
+    model.write(change, 2_000..3_000, Outcome::Done);
+    model.undo(Undo::SetSecret, 4_000, Outcome::Refused);
+    model.undo(Undo::RollBack("/other".to_owned()), 5_000, Outcome::Done);
+    assert!(model.check("instances", "3").is_err());
+    model.undo(Undo::SetSecret, 6_000, Outcome::Done);
+    assert_eq!(["1", "2", "3"].map(|count| model.check("instances", count).is_ok()), [false, true, true]);
 }

@@ -2,7 +2,7 @@
 
 use super::{
     History,
-    model::{ABSENT, Change, Job, Model, Outcome},
+    model::{ABSENT, Change, Job, Model, Outcome, Undo},
     note,
 };
 use crate::operations::cluster::PROGRAMS;
@@ -180,7 +180,7 @@ impl Request {
     }
 
     fn changes(mut self, name: String, value: &str) -> Self {
-        self.changes.push(Change { name, value: Some(value.to_owned()) });
+        self.changes.push(Change { name, value: Some(value.to_owned()), undone_by: Vec::new() });
         self
     }
 }
@@ -194,7 +194,15 @@ impl Operation {
                 let release = model.unique(quality.prefix());
                 let definition = app.definition(&release, *quality, *instances);
                 let request = Request::of(format!("echo '{definition}' | proffer apply -f - {flags}"));
-                request.changes(app.release_name(), &release).changes(app.count_name(), &instances.to_string())
+                let mut request =
+                    request.changes(app.release_name(), &release).changes(app.count_name(), &instances.to_string());
+                for change in &mut request.changes {
+                    change.undone_by.push(Undo::RollBack(app.id()));
+                    if *quality != Quality::Good {
+                        change.undone_by.push(Undo::SetSecret);
+                    }
+                }
+                request
             }
             Self::Update(app) => {
                 let release = model.unique(Quality::Good.prefix());
@@ -206,7 +214,7 @@ impl Operation {
             }
             Self::Restart(app) => of_app("restart", app, flags),
             Self::RollBack(app) => {
-                let changes = vec![Change { name: app.release_name(), value: None }];
+                let changes = vec![Change { name: app.release_name(), value: None, undone_by: Vec::new() }];
                 Request { changes, ..of_app("rollback", app, flags) }
             }
             Self::Remove(app) => {
@@ -238,6 +246,14 @@ impl Operation {
             Self::LimitJobs(true) => Request::of("proffer role set jobs --limit cpus:1".to_owned()),
             Self::LimitJobs(false) => Request::of("proffer role set jobs --no-limit".to_owned()),
         })
+    }
+
+    fn undo(&self) -> Option<Undo> {
+        match self {
+            Self::RollBack(app) => Some(Undo::RollBack(app.id())),
+            Self::SetSecret => Some(Undo::SetSecret),
+            _ => None,
+        }
     }
 
     const fn is_users(&self) -> bool {
@@ -278,6 +294,9 @@ impl History {
             // A `docker run` that fails halfway may leave its container in any state.
             change.value.take_if(|_| outcome == Outcome::Unknown && matches!(operation, Operation::Container(..)));
             model.write(change, began..now(), outcome);
+        }
+        if let Some(undo) = operation.undo() {
+            model.undo(undo, now(), outcome);
         }
         model.jobs.extend(request.job.map(|job| Job { outcome, ..job }));
         Ok(outcome)
