@@ -14,21 +14,24 @@ pub struct Config {
     pub ping_interval: Duration,
     /// An agent is unreachable after this many unanswered pings.
     pub ping_misses: u32,
-    /// How long a new leader waits for agents to register again, while most of them are missing.
+    /// How long a new leader waits for agents to register again, as long as most agents are missing.
     pub reregistration_timeout: Duration,
-    /// How long an agent may be unreachable before the master marks it and its tasks as gone.
+    /// How long an agent may be unreachable before the master marks the agent and its tasks as gone.
     pub gone_after: Duration,
-    /// How long the master keeps room for a demand that waits behind tasks without a time limit.
+    /// How long the master keeps resources idle for a demand while the demand waits for tasks that have no time limit.
     pub keep_room_for: Duration,
     /// The time between two heartbeats on a scheduler's event stream.
     pub heartbeat_interval: Duration,
-    /// How many ended and acknowledged tasks of each framework stay visible to users.
+    /// How many ended tasks of each framework stay visible to users after the scheduler has acknowledged
+    /// their last updates.
     pub completed_tasks_max: usize,
     /// How many removed frameworks stay visible to users.
     pub completed_frameworks_max: usize,
-    /// How many tasks that ended before this term stay visible to users. Agents report these tasks.
+    /// How many tasks that ended before this term stay visible to users. A new leader learns of such tasks
+    /// from the agents.
     pub reported_tasks_max: usize,
-    /// How many gone agents the master remembers, to show them and to tell frameworks about their tasks.
+    /// How many gone agents the master remembers. The master shows these agents to users, and can tell a framework that
+    /// a task on such an agent is gone.
     pub gone_agents_max: usize,
     /// How long the master remembers a gone agent.
     pub gone_agents_age: Duration,

@@ -27,7 +27,7 @@ pub struct CallId(pub u64);
 pub enum Input {
     /// Time has passed. The shell sends this at least once per [`crate::config::TICK`].
     Tick,
-    /// Runs an allocation round if anything has changed. The shell limits how often it sends this.
+    /// Runs an allocation round if anything has changed. The shell limits how often it sends this input.
     Allocate,
     Agent {
         link: LinkId,
@@ -64,8 +64,8 @@ pub enum Input {
 }
 
 impl Input {
-    /// Whether this input changes only tasks and resource amounts, and no state or setting of a framework, agent or
-    /// role. The answer only holds while no agent drains.
+    /// Whether this input changes only tasks and amounts of resources. Such an input changes no state or setting of a
+    /// framework, agent or role. A result of true is only reliable while no agent is draining.
     pub(crate) fn changes_only_tasks_and_amounts(&self) -> bool {
         matches!(
             self,
@@ -89,7 +89,7 @@ pub enum OperatorCall {
     ExplainFramework(FrameworkId, Audience),
     ExplainDemand(FrameworkId, DemandQuery, Audience),
     ExplainTask {
-        /// The task's framework. It may be omitted if only one framework has a task with this id.
+        /// The task's framework. The caller may omit the framework if only one framework has a task with the id `task`.
         framework: Option<FrameworkId>,
         task: TaskId,
     },
@@ -106,29 +106,30 @@ pub enum OperatorCall {
         /// The new reservation. It replaces an existing one with the same id.
         reservation: Box<ReservationInfo>,
     },
-    /// Ends a reservation, and removes the data of its volumes.
+    /// Ends a reservation, and removes the data of the reservation's volumes.
     Unreserve {
         agent: AgentId,
         reservation: ReservationId,
     },
     /// Destroys the data of one volume.
     RemoveVolume(AgentId, VolumeId),
-    /// Answers `VolumesIncomplete` while agents may still report volumes that the registry has lost.
+    /// Asks whether the master knows all volumes. The reply is `VolumesIncomplete` while agents may still report
+    /// volumes that the registry has lost.
     CheckVolumeReports,
     KillTask {
-        /// The task's framework. It may be omitted if only one framework has a task with this id.
+        /// The task's framework. The caller may omit the framework if only one framework has a task with the id `task`.
         framework: Option<FrameworkId>,
         task: TaskId,
         policy: KillPolicy,
     },
     TeardownFramework(FrameworkId),
-    /// Gives a framework with its reservations to this user.
+    /// Makes this user the owner of a framework and of the framework's reservations.
     HandOverFramework(FrameworkId, Principal),
     /// Like `HandOverFramework`, but called by the framework's owner. The new owner must have agreed first.
     HandOverOwnFramework(FrameworkId, Principal),
-    /// The caller agrees to take this framework over from its owner.
+    /// The caller agrees to become the new owner of this framework.
     AcceptFramework(FrameworkId),
-    /// Gives all frameworks and reservations of a user to another one.
+    /// Gives all frameworks and reservations of the user `from` to the user `to`.
     HandOverAll {
         from: Principal,
         to: Principal,
@@ -140,7 +141,7 @@ pub enum OperatorCall {
         agent: AgentId,
         /// The longest time that a task gets to drain and stop. If it is `None`, each task's kill policy applies.
         max_grace: Option<Duration>,
-        /// After this time, the remaining tasks are killed hard. `None` means no deadline.
+        /// After this time, the master kills the remaining tasks without a grace period. `None` means no deadline.
         deadline: Option<Duration>,
         /// Whether to mark the agent as gone once it is drained.
         mark_gone: bool,
@@ -153,14 +154,17 @@ pub enum OperatorCall {
         agents: Vec<AgentId>,
         unavailability: Unavailability,
     },
-    /// Cancels the planned maintenance of agents, or ends it if it has begun.
+    /// Cancels the planned maintenance of these agents. Maintenance that has already begun ends now.
     CancelMaintenance(Vec<AgentId>),
-    /// Stores encrypted records about users, tokens and machines by key. A value of `None` removes the record.
+    /// Stores encrypted records about users, tokens and machines. Each pair has a key and a record, and a record of
+    /// `None` removes the key.
     StoreAccess(Vec<(String, Option<Arc<[u8]>>)>),
     StoreServers(Vec<ServerChange>),
-    /// Replaces the budgets of all job policies. The shell stores them with the records about users.
+    /// Replaces the budgets of all job policies. The core does not store the budgets, because the shell stores them
+    /// together with the records about users.
     SetBudgets(Vec<(String, access::budget::Budgets)>),
-    /// Reads the resource usage outside of batch jobs. The reply omits the periods that had ended by this time.
+    /// Reads the resource usage of tasks that are not batch jobs. The reply omits the billing periods that ended at or
+    /// before the given time.
     ReadOtherWork(proto_types::time::Wall),
     /// Like `ReadOtherWork`, for a batch framework that wants to bill the usage.
     BillOtherWork {
@@ -175,11 +179,11 @@ pub enum OperatorCall {
     },
     /// Finds a task's agent, so that the shell can ask that agent for files.
     LocateTask {
-        /// The task's framework. It may be omitted if only one framework has a task with this id.
+        /// The task's framework. The caller may omit the framework if only one framework has a task with the id `task`.
         framework: Option<FrameworkId>,
         task: TaskId,
-        /// The agent on which the caller believes that the task ran. If the master no longer knows the task, it returns
-        /// this agent, provided that `framework` is set too.
+        /// The agent on which the caller believes that the task ran. If the master no longer knows the task and
+        /// `framework` is set, the master returns this agent.
         agent: Option<AgentId>,
     },
 }
@@ -193,8 +197,8 @@ pub struct RoleChange {
     pub limit: Option<Limits>,
     /// An empty value removes the guarantee.
     pub guarantee: Option<Quantities>,
-    /// The time that the role's tasks get to stop if a guarantee needs their room. `Some(None)` means that the tasks
-    /// are never reclaimed.
+    /// Makes the role reclaimable. The duration is the grace period of the role's tasks when the master kills them to
+    /// meet another role's guarantee. `Some(None)` means that the role is no longer reclaimable.
     pub reclaimable: Option<Option<Duration>>,
     /// Whether guarantees may add up to more than the cluster has.
     pub force: bool,
@@ -206,7 +210,7 @@ pub enum OperatorReply {
     Demand(DemandExplanation),
     Shares(Vec<RoleShare>),
     OtherWork(crate::OtherWork),
-    /// Answers `KillTask` with the task's framework.
+    /// Answers `KillTask`. The value is the id of the killed task's framework.
     Killed(FrameworkId),
     Located {
         framework: FrameworkId,
@@ -219,7 +223,8 @@ pub enum OperatorReply {
         /// The volume's size in MiB, if the volume has a reservation.
         size: Option<proto_types::Scalar>,
     },
-    /// Answers `KillTask` and `LocateTask` if the task is unknown, but may be on an agent that has not returned yet.
+    /// Answers `KillTask` and `LocateTask` if the task is unknown, but may be on an agent that has not registered with
+    /// this leader yet.
     Recovering,
     VolumesIncomplete,
     Done,

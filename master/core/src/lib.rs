@@ -87,7 +87,7 @@ pub struct Master {
     /// When the master last marked an agent as unreachable.
     last_marked_unreachable: Option<Monotonic>,
     missing_agents: Option<MissingAgents>,
-    /// How many more agents must register before half of the registry's awaited agents are back.
+    /// How many more agents must register until half of the agents that this leader waits for have registered.
     returns_needed: usize,
     unknown_users: agents::unknown_users::UnknownUsers,
     /// The last log entry that removed a framework or marked an agent as lost. A reply that could reveal such a removal
@@ -95,10 +95,10 @@ pub struct Master {
     last_removal: Option<LogIndex>,
     /// This is set if the registry replaces a lost one, or was restored from a backup.
     adoption: Option<Adoption>,
-    /// The highest epoch that an agent or scheduler has reported and the registry does not know.
+    /// The highest epoch that an agent or scheduler has reported, if the registry has no record of that epoch.
     later_epoch: Option<Epoch>,
-    /// The encrypted records about users, tokens and machines by key, each with the principal that stored it. Only
-    /// snapshots need them.
+    /// The encrypted records about users, tokens and machines, by key. Each record is paired with the principal that
+    /// stored it. The core keeps the records only to write them into snapshots.
     access: BTreeMap<String, (Principal, Arc<[u8]>)>,
     servers: problems::StoredServers,
 }
@@ -110,12 +110,14 @@ impl Master {
         self.end_batch(effects);
     }
 
-    /// Handles one input of a batch. The shell carries out the batch's effects after [`Master::end_batch`]. The
-    /// resource use of frameworks, agents and roles is published once per batch, and every other change at once.
+    /// Handles one input of a batch. The shell carries out the batch's effects after [`Master::end_batch`]. The master
+    /// publishes changes in the resource use of frameworks, agents and roles only once per batch. It publishes every
+    /// other change at once.
     pub fn handle_in_batch(&mut self, now: Now, input: Input, effects: &mut Vec<Effect>) {
         self.now = now;
         self.writing_to(effects, |master| {
-            // The end of a task can conclude a drain.
+            // Publishing cannot be postponed while an agent drains, because the end of a task can complete the drain
+            // and so change the agent's state.
             let can_wait = input.changes_only_tasks_and_amounts() && master.agents.draining.is_empty();
             if !can_wait {
                 // Publish the postponed changes first, so that they do not wait for this input's log entries.
@@ -164,7 +166,8 @@ impl Master {
         }
     }
 
-    /// Whether an allocation round has any work to do. If so, the shell sends [`Input::Allocate`] at its own pace.
+    /// Whether an allocation round would have any work to do. If so, the shell sends [`Input::Allocate`]
+    /// when its rate limit allows.
     #[must_use]
     pub fn wants_allocation(&self) -> bool {
         !self.agents.dirty.is_empty()

@@ -245,7 +245,8 @@ impl Master {
         Ok(OperatorReply::Located { framework: key.framework.clone(), agent, link })
     }
 
-    /// Trusts the agent that the caller names. A task may have ended before this term, and its agent still knows it.
+    /// Locates a task that the master does not know by trusting the agent that the caller names. The task may have
+    /// ended before this term, and the agent may still have the task's files.
     fn locate_by_hint(&self, framework: Option<FrameworkId>, agent: Option<AgentId>) -> Option<OperatorReply> {
         let framework = framework?;
         let agent = agent?;
@@ -253,7 +254,8 @@ impl Master {
         Some(OperatorReply::Located { framework, agent, link })
     }
 
-    /// Finds the key of an active or ended task. Without a framework, exactly one framework must have the task.
+    /// Finds the key of an active or ended task. If `framework` is `None`, exactly one framework must have
+    /// a task with this id.
     fn find_task(&self, framework: Option<FrameworkId>, task: TaskId) -> Result<TaskKey, Refusal> {
         if let Some(framework) = framework {
             let key = TaskKey { framework, task };

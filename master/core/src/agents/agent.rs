@@ -33,10 +33,10 @@ pub(crate) struct Agent {
     pub(crate) reservations: BTreeMap<ReservationId, Reserved>,
     /// The destroyed volumes whose data the agent may still have.
     pub(crate) discarded: BTreeSet<VolumeId>,
-    /// The volumes that have data but no reservation. The agent has reported them, or had them when it was marked as
-    /// gone.
+    /// The volumes that have data but no reservation. Either the agent has reported these volumes, or they lost their
+    /// reservations when the agent was marked as gone.
     pub(crate) unreserved: BTreeMap<VolumeId, Arc<VolumeInfo>>,
-    /// Each volume as its last task described it.
+    /// The description of each volume, taken from the last task that used the volume.
     pub(crate) volume_uses: BTreeMap<VolumeId, Arc<VolumeInfo>>,
     /// The principal that registered `info`.
     pub(crate) principal: Principal,
@@ -61,33 +61,36 @@ pub(crate) struct Agent {
     pub(super) copies: Copies,
     /// The last log entry about the agent. Messages about the agent wait until that entry is stored.
     pub(crate) written: Option<LogIndex>,
-    /// Whether the agent has registered in this term. Only then does the master know all its tasks.
+    /// Whether the agent has registered in this term. The master knows all of the agent's tasks only if this is true.
     pub(crate) known: bool,
-    /// The agent's tasks. A task stays here until its end is acknowledged.
+    /// The agent's tasks. A task stays in this set until its scheduler has acknowledged the task's terminal update.
     pub(crate) tasks: BTreeSet<TaskKey>,
     /// The number of tasks that use resources.
     pub(crate) active_tasks: u32,
     /// The number of tasks in the state UNREACHABLE.
     pub(crate) lost_tasks: u32,
-    /// The tasks that no framework waits for. The agent was told to kill them.
+    /// The running tasks that no framework expects any more. The master has told the agent to kill them.
     pub(crate) orphans: BTreeMap<TaskKey, Orphan>,
     pub(crate) executors: BTreeMap<(FrameworkId, ExecutorId), AgentExecutor>,
-    /// The tasks of each custom executor on which the agent has not reported yet.
+    /// For each custom executor, the launched tasks for which the agent has not sent an update yet.
     pub(crate) unreported_launches: BTreeMap<(FrameworkId, ExecutorId), BTreeSet<TaskId>>,
-    /// The result of [`Agent::unused`] at the last [`super::Agents::account`]. Offers do not change it.
+    /// The cached result of [`Agent::unused`], which [`super::Agents::account`] updates. Offered resources
+    /// count as unused.
     pub(crate) unused: Resources,
     pub(crate) used: Resources,
     pub(crate) services: crate::effect::ServiceUse,
     pub(crate) borrowed: Borrowed,
     pub(crate) offered: Resources,
-    /// The resources that the agent's earmarks keep. They are not part of `free`.
+    /// The resources that earmarks have saved on this agent for waiting tasks. These resources are not part of `free`.
     pub(crate) kept: Resources,
     pub(crate) free: Resources,
-    /// Whether the planner has earmarks on this agent. They must be filled after each change.
+    /// Whether the planner has earmarks on this agent. If so, the master must give free resources to the earmarks after
+    /// each change of the agent.
     pub(crate) has_earmarks: bool,
-    /// The parts of the free resources that are kept for unused guarantees.
+    /// The resources that this agent keeps free for unused guarantees, by role.
     pub(crate) guarantees: Vec<GuaranteePart>,
-    /// The framework that has reserved the agent for a period, and the id of its demand.
+    /// The framework that has reserved the whole agent for a period, and the id of the demand that made the
+    /// reservation.
     pub(crate) reserved_for: Option<(FrameworkId, String)>,
     /// Whether the agent is in [`super::Agents::offerable`].
     pub(super) is_listed: bool,
@@ -95,7 +98,8 @@ pub(crate) struct Agent {
     pub(crate) offers: SmallVec<OfferId, 1>,
     pub(crate) filters: Map<(FrameworkId, Role), Filter>,
     pub(crate) refusals: Refusals,
-    /// The kills whose tasks have not ended yet. The master sends them again when the agent registers.
+    /// The tasks that the master has told the agent to kill, and that have not ended yet. The master sends these kills
+    /// again when the agent registers again.
     pub(crate) kills: BTreeMap<TaskKey, KillPolicy>,
     pub(crate) liveness: Liveness,
 }
@@ -108,7 +112,7 @@ pub(crate) struct Reserved {
     pub(crate) by: Principal,
     /// Whether a scheduler made the reservation, and not an operator. `None` means that this is unknown.
     pub(crate) by_scheduler: Option<bool>,
-    /// The framework that made the reservation. That framework may have been removed since.
+    /// The framework that made the reservation. The framework may no longer exist.
     pub(crate) framework: Option<FrameworkId>,
 }
 
@@ -117,12 +121,14 @@ pub(crate) struct Liveness {
     /// The number of the latest ping.
     pub(crate) number: u64,
     pub(crate) unanswered: u32,
-    /// When the master first found an earlier ping unanswered as the next one was due.
+    /// When the agent fell silent. That is the first time at which a ping was due while an earlier ping was
+    /// still unanswered.
     pub(crate) silent_since: Option<Wall>,
     pub(crate) timer: Option<TimerKey>,
 }
 
-/// The resources of an agent that a framework has declined for a while.
+/// Resources of an agent that a framework has declined. The master does not offer them to that framework
+/// until the timer fires.
 #[derive(Debug)]
 pub(crate) struct Filter {
     pub(crate) refused: Resources,
@@ -181,8 +187,8 @@ impl Agent {
         }
     }
 
-    /// Replaces the reservation with this id, or ends it if `reserved` is `None`. The volumes that it loses are marked
-    /// for removal. The caller must call [`Agent::recompute_total`] afterwards.
+    /// Replaces the reservation `id`, or ends it if `reserved` is `None`. Marks a volume for removal if the old
+    /// reservation has the volume and the new one does not. The caller must call [`Agent::recompute_total`] afterwards.
     pub(crate) fn reserve(&mut self, id: &ReservationId, reserved: Option<Reserved>) {
         if let Some(old) = self.reservations.remove(id) {
             let kept = reserved.as_ref().map(|reserved| &reserved.info.volumes);
@@ -202,8 +208,8 @@ impl Agent {
         self.total = ReservationInfo::apply(&self.info.resources, reservations);
     }
 
-    /// Computes the total that the agent would have if `changed` replaced the reservation with this id. `None` stands
-    /// for the end of that reservation.
+    /// Computes the total resources that the agent would have if `changed` replaced the reservation `id`. If `changed`
+    /// is `None`, computes the total without that reservation.
     pub(crate) fn total_with(&self, id: &ReservationId, changed: Option<&ReservationInfo>) -> Resources {
         let mut reservations: BTreeMap<&ReservationId, &ReservationInfo> =
             self.reservations.iter().map(|(id, reserved)| (id, &*reserved.info)).collect();
@@ -224,7 +230,8 @@ impl Agent {
         self.offerable_of(&self.unused()).minus(&self.kept)
     }
 
-    /// Whether the task has been told to stop. A new leader only learns that from the task's state.
+    /// Whether the task has been told to stop. This also checks for the state KILLING, because a new leader has no
+    /// record of the previous leader's kills.
     pub(crate) fn is_stopping(&self, key: &TaskKey, task: &crate::tasks::Task) -> bool {
         task.state() == proto_types::TaskState::Killing || self.kills.contains_key(key)
     }

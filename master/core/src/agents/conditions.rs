@@ -1,4 +1,5 @@
-//! Keeps work away from agents whose conditions affect it, and reports their failed launches as DROPPED.
+//! Handles agent conditions, which are faults of a machine. The master keeps a task off an agent with a condition that
+//! affects the task. If a launch fails because of a condition, the master reports the task as DROPPED.
 
 use super::Agent;
 use crate::Master;
@@ -8,24 +9,25 @@ use proto_types::{
 };
 use std::collections::BTreeSet;
 
-/// If an image is too large for this many agents, its task is at fault.
+/// If this many agents report that an image is too large, the master blames the task and not the agents.
 const IMAGE_AGENTS_MAX: usize = 3;
 
 #[derive(Debug, Default)]
 pub(crate) struct Conditions {
-    /// The conditions as the agent has sent them. Some may result from a user's mistake.
+    /// The conditions as the agent has sent them. Some of them may be caused by a user's mistake and not by
+    /// the machine.
     pub(super) reported: Vec<AgentCondition>,
     /// The conditions that the master blames on the machine, the worst first.
     pub(crate) present: Vec<AgentCondition>,
-    /// When a failing condition last began or ended.
+    /// When a condition that prevents tasks last began or ended.
     pub(super) since: Wall,
-    /// The frameworks that have tried to launch a task despite the conditions. They get no offers of this agent until
-    /// the conditions change.
+    /// The frameworks that have tried to launch a task which one of the conditions affects. These frameworks get no
+    /// offers of this agent until the conditions change.
     pub(crate) ignored_by: BTreeSet<FrameworkId>,
 }
 
 impl Conditions {
-    /// Lists the conditions that keep some work away, and omits warnings.
+    /// Lists the conditions that prevent some tasks from running. Conditions that are only warnings are left out.
     pub(crate) fn failing(&self) -> impl Iterator<Item = &AgentCondition> {
         self.present.iter().filter(|condition| !condition.kind.is_warning())
     }
@@ -41,8 +43,8 @@ impl Master {
         self.review_conditions(id);
     }
 
-    /// Decides which conditions are the machine's fault. Offers carry the conditions, so a change rescinds the agent's
-    /// offers.
+    /// Decides which of the agent's reported conditions are the machine's fault. If the result changes, the master
+    /// rescinds the agent's offers, because each offer lists the conditions.
     pub(super) fn review_conditions(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
         let reported = agent.conditions.reported.iter().filter(|condition| self.is_machine_fault(condition));
@@ -87,8 +89,8 @@ impl Master {
         }
     }
 
-    /// Turns a failed launch into DROPPED if the machine is to blame. Agents report it as FAILED, because only the
-    /// master can compare machines.
+    /// Changes a failed launch from FAILED to DROPPED if the machine is to blame. Agents always report FAILED, because
+    /// only the master can compare machines to find out who is to blame.
     pub(crate) fn drop_if_machine_fault(&self, status: &mut TaskStatus) {
         match status.machine_fault() {
             Some(fault) if self.is_machine_fault(&fault) => status.state = TaskState::Dropped,
@@ -97,8 +99,8 @@ impl Master {
         }
     }
 
-    /// Returns the condition that keeps a task off an agent. `executor` is the custom executor that must start for the
-    /// task.
+    /// Returns the agent's condition that prevents the task from running there. `executor` is the custom executor that
+    /// must start for the task, if there is one.
     pub(crate) fn condition_against(
         &self,
         agent: &AgentId,

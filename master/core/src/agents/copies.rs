@@ -1,7 +1,8 @@
-//! Refuses a copy of an agent's disk while the original answers.
+//! Refuses a second machine that registers with a copy of an agent's disk while the original machine still answers.
 //!
-//! A copy registers just like the original after a reboot, when the old link may still look open. So the master pings
-//! the old link. The newcomer must retry until that ping is answered or the link times out.
+//! A copy looks just like the original machine after a reboot, whose old link may still seem open. So the master pings
+//! the agent on the old link. The newly registering machine (the newcomer) must retry until the original answers that
+//! ping, or until the old link times out.
 
 use crate::{Body, LinkId, Master};
 use proto_types::{
@@ -11,17 +12,19 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// The master stops reporting a copy after this time. A copy that still runs retries much sooner.
+/// The master stops reporting a copy if the copy has not tried to register for this long. A running copy
+/// retries much more often.
 const FORGET_AFTER: Duration = Duration::from_secs(30);
 
-/// The master tracks at most this many newcomers for each agent.
+/// The master tracks at most this many other machines that try to register with one agent's id.
 const NEWCOMERS_MAX: usize = 16;
 
 #[derive(Debug, Default)]
 pub(crate) struct Copies {
-    /// The boot id of the machine that has registered last.
+    /// The boot id of the machine that the master last admitted as this agent.
     own_boot: String,
-    /// The number of the first ping after each newcomer's arrival, by its boot id.
+    /// For the boot id of each other machine that has tried to register as this agent, the number of the ping that the
+    /// master then sent to the original machine.
     pings: BTreeMap<String, u64>,
     /// The number of the latest answered ping.
     answered: u64,
@@ -41,7 +44,8 @@ impl Copies {
 }
 
 impl Master {
-    /// Closes the link of a registration that may come from a copy. Returns whether it closed the link.
+    /// Closes the link if the registration may come from a machine with a copy of a connected agent's disk. Returns
+    /// whether it closed the link.
     pub(super) fn refuse_copy(&mut self, link: LinkId, registration: &Registration) -> bool {
         let Some(id) = &registration.id else { return false };
         let boot = &registration.boot;

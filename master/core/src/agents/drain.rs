@@ -15,8 +15,8 @@ use std::{
 };
 
 impl Master {
-    /// Stops offering the agent's resources. If the agent drains or is drained for maintenance, it now stays out of
-    /// service after the maintenance.
+    /// Stops offering the agent's resources. If the agent is draining or drained for a maintenance window, the agent
+    /// will stay out of service when that window ends.
     pub(crate) fn deactivate(&mut self, id: &AgentId, principal: &Principal) -> Option<LogIndex> {
         let agent = self.agents.get(id)?;
         if let Some(mut drain) = agent.duty.drain().filter(|drain| drain.maintenance) {
@@ -32,7 +32,8 @@ impl Master {
         Some(written)
     }
 
-    /// Puts the agent back into service, and ends maintenance that has begun. Tasks that were told to stop still stop.
+    /// Puts the agent back into service. If a maintenance window has begun, this ends the window. Tasks that the master
+    /// has already told to stop still stop.
     pub(crate) fn reactivate(&mut self, id: &AgentId, principal: &Principal) -> Option<LogIndex> {
         let agent = self.agents.get(id)?;
         let mut written = agent.written;
@@ -66,7 +67,8 @@ impl Master {
         written
     }
 
-    /// Continues the drain of an agent that has registered again. If a drained agent brings tasks, its drain restarts.
+    /// Continues the drain of an agent that has registered again. If an agent that was already drained reports running
+    /// tasks, the master drains the agent again.
     pub(crate) fn resume_drain(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
         match agent.duty {
@@ -78,7 +80,8 @@ impl Master {
         }
     }
 
-    /// Records a log entry that has changed what the agent may offer, and rescinds the agent's offers.
+    /// Rescinds all offers of the agent. `written` is the log entry that has made the offers outdated, and later
+    /// messages about the agent wait for that entry.
     pub(crate) fn rescind_agent_offers(&mut self, id: &AgentId, written: LogIndex) {
         let Some(agent) = self.agents.change(id) else { return };
         agent.written = Some(written);
@@ -94,7 +97,8 @@ impl Master {
         self.agents.account(id);
     }
 
-    /// Sets the timer for the drain's deadline. Within a term, changes of the wall clock do not move it.
+    /// Sets the timer for the drain's deadline. The timer is monotonic, so changes of the wall clock do not move the
+    /// deadline within a term.
     pub(crate) fn arm_drain(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.change(id) else { return };
         self.timers.cancel(agent.drain_timer.take());
@@ -112,8 +116,8 @@ impl Master {
         self.kill_for_drain(id);
     }
 
-    /// Stores the drain policy of the framework's latest scheduler. A new leader needs the policy before that scheduler
-    /// returns.
+    /// Stores the drain policy that the framework's latest scheduler has declared. The registry must have the policy,
+    /// because a new leader needs it before the scheduler subscribes again.
     pub(crate) fn set_drain_policy(&mut self, id: &FrameworkId, policy: DrainPolicy) {
         let Some(framework) = self.frameworks.change(id).filter(|framework| framework.drain_policy != policy) else {
             return;
@@ -121,14 +125,15 @@ impl Master {
         let before = std::mem::replace(&mut framework.drain_policy, policy);
         framework.written = Some(self.out.append(&framework.principal, framework.fact()));
         if before != DrainPolicy::StopTasks {
-            // Drains have spared the old scheduler's tasks, and the new policy may no longer allow that.
+            // Under the old policy, running drains have not killed this framework's tasks. The new policy may require
+            // killing them now.
             for agent in self.agents.draining.clone() {
                 self.kill_for_drain(&agent);
             }
         }
     }
 
-    /// Whether the agent's drain still leaves it to the framework to stop this task.
+    /// Whether the agent's drain lets this task keep running for now, because the framework will stop the task itself.
     pub(crate) fn is_spared_by_drain(&self, agent: &Agent, key: &TaskKey) -> bool {
         let (Some(drain), Some(framework)) = (agent.duty.drain(), self.frameworks.get(&key.framework)) else {
             return false;
@@ -136,8 +141,8 @@ impl Master {
         framework.drain_policy.keeps_tasks(drain) && !framework.removed && !is_overdue(agent, drain)
     }
 
-    /// Tells a draining agent to kill its tasks, except those that their frameworks keep until the deadline. The master
-    /// repeats this whenever the agent registers again.
+    /// Tells a draining agent to kill its tasks. Before the drain's deadline, this skips tasks whose framework's drain
+    /// policy keeps them running. The master repeats the kills whenever the agent registers again.
     pub(crate) fn kill_for_drain(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
         let AdminState::Draining(drain) = agent.duty else { return };
@@ -162,7 +167,7 @@ impl Master {
         }
     }
 
-    /// Marks draining agents as drained once they have no tasks.
+    /// Marks each draining agent that has no tasks left as drained.
     pub(crate) fn conclude_drains(&mut self) {
         if self.agents.draining.is_empty() {
             return;
@@ -191,8 +196,9 @@ impl Master {
         }
     }
 
-    /// Whether a draining agent is connected and idle. If it will be marked as gone, the master also waits until
-    /// frameworks have acknowledged its last updates, or until the deadline. A gone agent cannot resend updates.
+    /// Whether the agent's drain is complete, which requires that the agent is connected and runs no tasks. If the
+    /// drain will mark the agent as gone, the frameworks must also have acknowledged the agent's last updates, because
+    /// a gone agent cannot resend updates. The master waits for those acknowledgements only until the drain's deadline.
     fn is_drained(&self, id: &AgentId) -> bool {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Connected) else {
             return false;

@@ -2,9 +2,9 @@
 
 use proto_types::{Resources, resources::Value};
 
-/// Subtracts `used` from `total`. Tasks may use more than the agent has, if the agent has shrunk or their reservation
-/// was lost with the registry. The excess is taken from the unreserved resources first, and then from idle
-/// reservations.
+/// Subtracts `used` from `total`. Tasks can use more than `total` has, if the agent has shrunk or if a task's
+/// reservation was lost together with the registry. This function subtracts such an excess from the unreserved
+/// resources first, and then from idle reservations.
 pub(crate) fn unused(total: &Resources, used: &Resources) -> Resources {
     let left = total.minus(used);
     if total.contains(used) {

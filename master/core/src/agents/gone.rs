@@ -1,4 +1,5 @@
-//! Marks agents as gone for good, at an operator's request or after they were unreachable for too long.
+//! Marks agents as permanently gone. This happens at an operator's request, or when an agent has been
+//! unreachable for too long.
 
 use super::liveness::CountedAs;
 use crate::{Body, Change, LogIndex, Master, effect::AgentState, state::timers::Timer};
@@ -12,8 +13,8 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// A new leader waits at least this fraction of [`crate::Config::gone_after`] for an agent that was already
-/// unreachable. Otherwise a wall clock that jumps ahead would remove agents at once.
+/// A new leader waits at least [`crate::Config::gone_after`] divided by this number before it marks an already
+/// unreachable agent as gone. Otherwise, a wall clock that jumps ahead would remove agents at once.
 const GONE_AFTER_DIVISOR: u32 = 14;
 
 impl Master {
@@ -31,8 +32,8 @@ impl Master {
         self.config.gone_after.saturating_sub(away).max(self.config.gone_after / GONE_AFTER_DIVISOR)
     }
 
-    /// Marks an agent as gone because it has been unreachable for too long. The master then no longer expects unknown
-    /// tasks from it.
+    /// Marks an agent as gone because it has been unreachable for too long. From then on, the master no longer expects
+    /// the agent to return with tasks that the master does not know.
     pub(crate) fn on_gone_timeout(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Unreachable) else {
             return;
@@ -46,8 +47,8 @@ impl Master {
         self.end_agent(id, &Principal::anonymous(), &message, lost);
     }
 
-    /// Marks the agent as gone at an operator's request, and reports its tasks as gone. If the agent is still running,
-    /// it is refused and kills its tasks. Its id can never be used again.
+    /// Marks the agent as gone at an operator's request, and reports the agent's tasks as gone. If the agent is still
+    /// running, the master refuses the agent, and the agent kills its tasks. No agent can ever use this agent id again.
     pub(crate) fn mark_gone(&mut self, id: &AgentId, principal: &Principal) -> Option<LogIndex> {
         let agent = self.agents.get(id)?;
         if agent.state == AgentState::Gone {
@@ -91,8 +92,9 @@ impl Master {
         Some(written)
     }
 
-    /// Forgets agents that have been gone for long, and the oldest ones if there are too many. An agent stays while the
-    /// end of one of its tasks is unacknowledged.
+    /// Forgets the agents that have been gone for longer than `gone_agents_age`. If too many gone agents
+    /// remain, this also forgets the oldest. An agent stays in the table until the terminal updates of all
+    /// its tasks are acknowledged.
     pub(crate) fn forget_gone(&mut self) {
         let age = u64::try_from(self.config.gone_agents_age.as_millis()).unwrap_or(u64::MAX);
         let excess = self.agents.gone.len().saturating_sub(self.config.gone_agents_max);

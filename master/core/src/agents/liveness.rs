@@ -1,4 +1,5 @@
-//! Pings agents and marks silent ones as unreachable. The tick, which fires all timers, is handled here too.
+//! Pings agents, and marks an agent that does not answer as unreachable. This module also handles the tick,
+//! which fires all timers.
 
 use crate::{Body, Master, agents::Agent, effect::AgentState, state::timers::Timer};
 use proto_types::{
@@ -11,16 +12,17 @@ use proto_types::{
 };
 use std::collections::BTreeSet;
 
-/// If more than one in this many agents is missing, the master's own network is probably at fault. The master then
-/// marks only one agent as unreachable per ping interval.
+/// If the missing agents are more than the total divided by this number, the master's own network is probably at fault.
+/// The master then marks only one agent as unreachable per ping interval.
 const MASS_OUTAGE_DIVISOR: usize = 5;
 
-/// How the roles' totals counted an agent before it became unreachable or gone.
+/// How the role tree counted an agent's resources before the agent became unreachable or gone.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CountedAs {
     /// Whether the agent's resources counted towards the cluster's total.
     counted: bool,
-    /// Whether the master expected the agent back after a failover, and assumed that all its resources were in use.
+    /// Whether the master was waiting for the agent to register after a failover. The master assumes that all resources
+    /// of such an agent are in use.
     expected: bool,
 }
 
@@ -78,7 +80,8 @@ impl Master {
         self.review_demands();
     }
 
-    /// Restarts the agents' timeouts after this master has stalled. Silence during the stall says nothing about them.
+    /// Restarts the agents' timeouts after this master has stalled. The master could not receive answers during the
+    /// stall, so it must not count that time against the agents.
     fn restart_clocks(&mut self) {
         let ids: Vec<AgentId> = self.agents.iter().map(|(id, _)| id.clone()).collect();
         let window = self.config.ping_interval * self.config.ping_misses;
@@ -119,7 +122,8 @@ impl Master {
             return;
         }
         self.note_silence(id, is_late);
-        // If the agent may not be marked yet, the pings continue, because it may still answer.
+        // If the master may not mark the agent as unreachable yet, it keeps pinging, because the agent may
+        // still answer.
         let Some(agent) = self.agents.change_unseen(id) else {
             debug_assert!(false, "the agent was found above");
             return;
@@ -138,13 +142,14 @@ impl Master {
         if let Some(agent) = self.agents.change_unseen(id)
             && let Some(later) = agent.liveness.number.checked_sub(number)
         {
-            // A late answer counts too, because a ping can wait behind large launches for longer than the interval.
+            // An answer to an older ping counts too, because a ping can be queued behind large launches for longer than
+            // the ping interval.
             agent.liveness.unanswered = agent.liveness.unanswered.min(u32::try_from(later).unwrap_or(u32::MAX));
         }
     }
 
-    /// Records whether an agent is silent. Users see this long before the agent counts as unreachable, because requests
-    /// to its tasks already fail.
+    /// Records whether an agent has stopped answering pings. The master shows this to users long before it marks the
+    /// agent as unreachable, because requests to the agent's tasks already fail.
     fn note_silence(&mut self, id: &AgentId, is_silent: bool) {
         if self.agents.get(id).is_some_and(|agent| agent.liveness.silent_since.is_some() != is_silent)
             && let Some(agent) = self.agents.change(id)
@@ -153,7 +158,7 @@ impl Master {
         }
     }
 
-    /// Handles an agent without a link that has not registered again in time.
+    /// Handles a disconnected agent that has not registered again in time.
     fn on_missing(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.change(id) else { return };
         agent.liveness.timer = None;
@@ -171,7 +176,8 @@ impl Master {
         self.mark_unreachable(id);
     }
 
-    /// Whether the master may mark an agent as unreachable now. It has to wait if too many agents are missing at once.
+    /// Whether the master may mark an agent as unreachable now. If too many agents are missing at once, the master
+    /// marks only one agent per ping interval.
     fn may_mark_unreachable_now(&mut self) -> bool {
         if self.missing_agents.is_none_or(|missing_agents| missing_agents.at != self.now.monotonic) {
             self.missing_agents = Some(self.count_missing_agents());
@@ -195,7 +201,8 @@ impl Master {
         counts
     }
 
-    /// Returns the number of missing agents, if so many are missing that the master marks them one at a time.
+    /// Returns the number of missing agents if so many are missing that the master marks them as unreachable one at a
+    /// time. Otherwise, returns `None`.
     #[must_use]
     pub fn many_missing_agents(&self) -> Option<MissingAgents> {
         self.missing_agents.filter(|missing_agents| missing_agents.is_mass_outage())
@@ -241,8 +248,8 @@ impl Master {
         self.report_agent_lost(id, &message, lost);
     }
 
-    /// Releases an unreachable or gone agent's link, offers and filters, and the resources of its executors and
-    /// orphans.
+    /// Cleans up after an agent that has become unreachable or gone. This drops the agent's link, offers and filters.
+    /// It also releases the resources of the agent's executors and orphaned tasks.
     pub(crate) fn detach(&mut self, id: &AgentId, was: CountedAs) {
         let Some(agent) = self.agents.change(id) else {
             debug_assert!(false, "an agent stays in the table when it becomes unreachable or gone");
@@ -272,7 +279,8 @@ impl Master {
         self.agents.account(id);
     }
 
-    /// Tells frameworks that the agent is lost. `lost` makes the update for each of their tasks on it.
+    /// Tells the frameworks with tasks on the agent that the agent is lost. `lost` builds the status update
+    /// for each of those tasks.
     pub(crate) fn report_agent_lost(&mut self, id: &AgentId, message: &str, lost: impl Fn(TaskId) -> TaskStatus) {
         let written = self.agents.get(id).and_then(|agent| agent.written);
         let mut frameworks = BTreeSet::new();

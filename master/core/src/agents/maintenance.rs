@@ -1,5 +1,5 @@
-//! Maintenance windows. Offers announce the window. The master drains the agent when the window begins, and offers it
-//! again when the window ends.
+//! Handles maintenance windows. An agent's offers announce its planned window. The master drains the agent when the
+//! window begins, and offers the agent again when the window ends.
 
 use crate::{LogIndex, Master};
 use proto_types::{
@@ -10,7 +10,8 @@ use proto_types::{
     time::Wall,
 };
 
-/// The attribute with the end of a pilot's allocation, in seconds since 1970.
+/// The attribute that marks a pilot, which is an agent that runs inside a batch job. The value is the time at which
+/// that job's allocation ends, in seconds since 1970.
 pub(super) const PILOT_ENDS: &str = "pilot_ends";
 
 impl Master {
@@ -32,13 +33,15 @@ impl Master {
         let fact = Fact::AgentMaintenanceScheduled { agent: id.clone(), unavailability };
         let written = self.out.append(principal, fact);
         self.agents.set_unavailability(id, Some(unavailability), principal);
-        // Offers announce the window, so the outstanding ones must be made again.
+        // Each offer announces the maintenance window, so the master rescinds the outstanding offers and
+        // makes new ones.
         self.rescind_agent_offers(id, written);
         self.run_due_maintenance();
         self.agents.get(id)?.written
     }
 
-    /// Plans the end of a pilot's allocation when its agent registers, so that every offer announces it.
+    /// If a registering agent is a pilot (an agent inside a batch job), this schedules maintenance for the time when
+    /// the job's allocation ends. Every offer of the agent then announces that time.
     pub(crate) fn schedule_end_of_pilot(&mut self, id: &AgentId, principal: &Principal) {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.unavailability.is_none()) else { return };
         let end = agent.info.attributes.named(PILOT_ENDS).next().cloned();
@@ -77,7 +80,7 @@ impl Master {
             drain.maintenance = duty == AdminState::Active;
             self.drain(id, &principal, drain);
         } else if let AdminState::Draining(mut drain) = duty {
-            // Jobs may only finish until the maintenance begins.
+            // The maintenance has begun, so the existing drain no longer lets jobs finish.
             drain.let_jobs_finish = false;
             self.drain(id, &principal, drain);
         }

@@ -45,16 +45,18 @@ pub(crate) struct Agents {
     links: BTreeMap<LinkId, AgentId>,
     /// The agents that have not registered in this term and are not gone.
     unregistered: BTreeSet<AgentId>,
-    /// The agents with free resources, and some that no longer have any. [`Agents::first_offerable`] removes those
-    /// lazily, so that a declined offer does not change this set.
+    /// The agents that have free resources. The set may also contain agents that no longer have free
+    /// resources. [`Agents::first_offerable`] removes such agents lazily, so making and declining an offer
+    /// does not change this set.
     offerable: BTreeSet<AgentId>,
     /// The agents that the next allocation round must examine.
     pub(crate) dirty: BTreeMap<AgentId, Handle>,
-    /// The agents whose earmarks must be filled again.
+    /// The changed agents whose free resources the master must give to earmarks, which save resources for
+    /// waiting tasks.
     pub(crate) to_keep: BTreeSet<AgentId>,
     pub(crate) touched: Touched<AgentId>,
     pub(crate) draining: BTreeSet<AgentId>,
-    /// The agents whose drain or maintenance has changed since the master last told the schedulers.
+    /// The agents whose drain or maintenance has changed since the master last sent notices to the schedulers.
     pub(crate) notices_due: BTreeSet<AgentId>,
     /// The times at which maintenance windows begin or end.
     pub(crate) maintenance: BTreeSet<(Wall, AgentId)>,
@@ -74,30 +76,32 @@ impl Agents {
         self.by_id.select(handle);
     }
 
-    /// Returns the agent for a change, and marks it so that its new view is published.
+    /// Returns a mutable reference to the agent, and marks the agent so that the master publishes a new `AgentView`.
     pub(crate) fn change(&mut self, id: &AgentId) -> Option<&mut Agent> {
         let agent = self.by_id.get_mut(id)?;
         self.touched.insert(id.clone());
         Some(agent)
     }
 
-    /// Returns the agent for a change that does not affect its view.
+    /// Returns a mutable reference to the agent. Use this only for changes that do not affect the published
+    /// `AgentView`.
     pub(crate) fn change_unseen(&mut self, id: &AgentId) -> Option<&mut Agent> {
         self.by_id.get_mut(id)
     }
 
-    /// Whether some agent of the registry still has time to register with this leader.
+    /// Whether the master is still waiting for an agent in the registry to register with this leader.
     pub(crate) fn are_awaited(&self) -> bool {
         self.unregistered.iter().filter_map(|id| self.get(id)).any(|agent| agent.state == AgentState::Recovered)
     }
 
-    /// Whether this leader has marked an agent as unreachable that never registered with it.
+    /// Whether an agent has failed to register with this leader in time, so that this leader has marked the
+    /// agent as unreachable.
     pub(crate) fn have_failed_to_return(&self, term_began: Wall) -> bool {
         let mut missing = self.unregistered.iter().filter_map(|id| self.get(id));
         missing.any(|agent| agent.state == AgentState::Unreachable && agent.since >= term_began)
     }
 
-    /// Whether some agent has not registered in this term, so that it may run tasks that this master does not know.
+    /// Whether some agent has not registered in this term. Such an agent may run tasks that this master does not know.
     pub(crate) fn may_hold_unknown_tasks(&self) -> bool {
         !self.unregistered.is_empty()
     }
@@ -160,7 +164,7 @@ impl Agents {
         }
     }
 
-    /// Marks the agent as gone. This also ends its reservations, its drain and its maintenance.
+    /// Marks the agent as gone. This also ends the agent's reservations, drain and maintenance.
     pub(crate) fn set_gone(&mut self, id: &AgentId, since: Wall, by: &Principal) {
         let Some(agent) = self.change(id) else { return };
         agent.state = AgentState::Gone;
@@ -195,13 +199,13 @@ impl Agents {
         self.links.remove(&link)
     }
 
-    /// Recomputes the agent's free resources, and marks the agent for allocation.
+    /// Recomputes the agent's free resources, and marks the agent for the next allocation round.
     pub(crate) fn account(&mut self, id: &AgentId) {
         self.account_after(id, |agent| agent.unused = agent.unused());
     }
 
-    /// Applies `change`, and then acts like [`Agents::account`], but does not recompute [`Agent::unused`]. That is
-    /// enough after a change of offers or earmarks.
+    /// Applies `change`, and then acts like [`Agents::account`], except that it does not recompute [`Agent::unused`].
+    /// Use this when only offers or earmarks change, because they do not affect the unused resources.
     pub(crate) fn account_after(&mut self, id: &AgentId, change: impl FnOnce(&mut Agent)) {
         let Some(agent) = self.by_id.get_mut(id) else { return };
         change(agent);
@@ -237,7 +241,7 @@ impl Agents {
         }
     }
 
-    /// Returns the first agent in a range of ids that has free resources.
+    /// Returns the first agent that has free resources and whose id is in `range`.
     pub(crate) fn first_offerable(&mut self, range: (Bound<&AgentId>, Bound<&AgentId>)) -> Option<AgentId> {
         loop {
             let id = self.offerable.range::<AgentId, _>(range).next()?.clone();

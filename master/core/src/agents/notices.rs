@@ -1,4 +1,5 @@
-//! Tells schedulers with a drain policy about drains and maintenance, and about the agents that run their tasks.
+//! Sends agent notices to the schedulers that have declared a drain policy. A notice describes an agent's drain and
+//! maintenance. A scheduler also gets notices about the agents that run its tasks.
 
 use crate::{Master, agents::Agent, frameworks::Framework};
 use proto_types::{
@@ -10,7 +11,7 @@ use proto_types::{
 use std::{mem::take, sync::Arc};
 
 impl Master {
-    /// Reports the agents whose drain or maintenance has changed.
+    /// Sends the schedulers a notice about each agent whose drain or maintenance has changed.
     pub(crate) fn send_notices(&mut self) {
         if self.agents.notices_due.is_empty() {
             return;
@@ -27,15 +28,16 @@ impl Master {
         if let Some(listener) = self.frameworks.get(framework).filter(|framework| wants_notices(framework)) {
             let is_affected = |agent: &Agent| agent.duty.drain().is_some() || agent.unavailability.is_some();
             let agents = self.agents.iter().filter(|(id, agent)| is_affected(agent) || listener.agents.contains(*id));
-            // Draining agents go first, because a scheduler forgets the drains that the first event does not name.
+            // Draining agents go first. The snapshot may need several events, and a scheduler forgets every drain that
+            // the first event does not list.
             let mut agents: Vec<_> = agents.collect();
             agents.sort_by_key(|(_, agent)| (agent.duty.drain().is_none(), agent.unavailability.is_none()));
             self.notify(framework, &agents.into_iter().map(|(id, _)| id.clone()).collect::<Vec<_>>(), true);
         }
     }
 
-    /// Describes an agent that has registered with the framework's tasks. Its hostname or attributes may have changed,
-    /// also under an earlier leader that could not tell the framework.
+    /// Sends the framework a notice about an agent that has just registered with tasks of that framework. The agent's
+    /// hostname or attributes may have changed, possibly under an earlier leader that could not notify the framework.
     pub(crate) fn send_registration_notice(&mut self, framework: &FrameworkId, agent: &AgentId) {
         if self.frameworks.get(framework).is_some_and(wants_notices) {
             self.notify(framework, std::slice::from_ref(agent), false);
@@ -65,7 +67,8 @@ impl Master {
     }
 }
 
-/// Whether the scheduler gets notices. Schedulers of earlier releases declare no drain policy, and cannot read them.
+/// Whether the master sends agent notices to the framework's scheduler. Schedulers of earlier releases declare no drain
+/// policy, and cannot read notices.
 fn wants_notices(framework: &Framework) -> bool {
     framework.drain_policy != DrainPolicy::StopTasks && framework.session.is_some()
 }

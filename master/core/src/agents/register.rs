@@ -15,8 +15,8 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// The average time between two returning agents. A master needs about this long to register an agent with its tasks.
-/// So 10,000 agents return within 2.5 seconds.
+/// The average time between the registrations of two agents after a failover. A master needs about this long to
+/// register one agent with its tasks. So 10,000 agents register within 2.5 seconds.
 const REGISTRATION_PAUSE: Duration = Duration::from_micros(250);
 
 impl Master {
@@ -25,7 +25,8 @@ impl Master {
             if reason == RefusedReason::NotLeader {
                 self.on_later_epoch(&principal, registration.epoch);
             }
-            // An agent that is refused as gone kills all its tasks, so that fact must be stored first.
+            // An agent kills all its tasks when the master refuses it as gone. So the refusal waits until the log entry
+            // that marked the agent as gone is stored.
             let written = registration.id.as_ref().and_then(|id| self.agents.get(id)).and_then(|agent| agent.written);
             self.out.send_agent(written, link, ToAgent::Refused { reason, message });
             self.out.push(written, Body::CloseLink(link));
@@ -66,7 +67,8 @@ impl Master {
         self.record_reported_frameworks(&id, link, &registration.executors, &registration.tasks);
         self.record_reported_executors(&id, registration.executors);
         self.reconcile_reported_tasks(&id, registration.tasks, state_before == Some(AgentState::Unreachable));
-        // The newest kept places go first, because the master may have freed the older ones long ago.
+        // The agent reports ended tasks whose resources should be saved for a replacement. The most recently ended
+        // tasks go first, because the master may have freed the resources of older tasks long ago.
         for place in registration.places.into_iter().rev() {
             self.plan(|planner, cluster| planner.keep_reported_place(cluster, &id, place));
         }
@@ -122,8 +124,8 @@ impl Master {
             );
             return Err((RefusedReason::NotLeader, message));
         }
-        // An agent that names this cluster was once admitted. If the master does not know it, it was gone and has been
-        // forgotten.
+        // An agent that names this cluster was admitted earlier. If the master does not know such an agent, a master
+        // must have marked the agent as gone and later forgotten it.
         let gone = |id: &AgentId| match self.agents.get(id) {
             Some(agent) => agent.state == AgentState::Gone,
             None => registration.cluster.is_some() && !self.may_be_lost_agent(id),
@@ -147,7 +149,7 @@ impl Master {
     }
 
     /// Stores the agent's new or changed description, and marks the agent as connected. Returns the last log entry
-    /// about it.
+    /// about the agent.
     fn admit_agent(
         &mut self,
         id: &AgentId,
@@ -156,7 +158,8 @@ impl Master {
     ) -> Option<LogIndex> {
         let old = self.agents.get(id).map(|agent| (Arc::clone(&agent.info), agent.state));
         let mut written = None;
-        // From now on only the holder of this certificate may register under the id.
+        // The master stores the new principal. From then on, only the holder of this certificate may
+        // register with this agent id.
         let is_claimed =
             principal.is_verified() && self.agents.get(id).is_some_and(|agent| agent.principal != *principal);
         if is_claimed || old.as_ref().is_none_or(|(old, _)| **old != *info) {
@@ -258,7 +261,8 @@ impl Master {
         executor: ExecutorId,
         message: String,
     ) {
-        // If a launch is on its way, the agent will start the executor again, so its resources stay charged.
+        // If a launch for this executor is on its way to the agent, the agent will start the executor again. The
+        // executor's resources then stay charged.
         if !self.has_unreported_launch(id, &framework, &executor)
             && let Some(agent) = self.agents.change(id)
             && let Some(held) = agent.executors.remove(&(framework.clone(), executor.clone()))
@@ -269,7 +273,7 @@ impl Master {
         self.send_event(&framework, None, event);
     }
 
-    /// Whether the framework was removed or never registered. Its tasks must then be killed.
+    /// Whether the framework was removed or was never registered. The master must kill the tasks of such a framework.
     pub(crate) fn is_removed_framework(&self, framework: &FrameworkId) -> bool {
         self.frameworks.get(framework).is_none_or(|framework| framework.removed)
     }
@@ -292,8 +296,8 @@ mod tests {
         time::{Monotonic, Wall},
     };
 
-    /// Registers an agent of this version with a master of 0.3.1. Returns the answer, and whether the master stores
-    /// anything.
+    /// Registers an agent of this version with a master of version 0.3.1. Returns the master's answer, and whether the
+    /// master has written anything to the log.
     fn answer(version: &str) -> (ToAgent, bool) {
         let now = Now { monotonic: Monotonic(Duration::ZERO), wall: Wall(0) };
         let config = Config { version: "0.3.1".to_owned(), ..Config::default() };

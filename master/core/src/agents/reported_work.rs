@@ -8,8 +8,8 @@ use proto_types::{
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// Collects the results of an agent's reported tasks. An agent may have many tasks, so the master applies the results
-/// once, after the last task.
+/// Collects the changes that result from the tasks which a registering agent reports. An agent may have many tasks, so
+/// the master applies all changes together after the last task.
 #[derive(Debug, Default)]
 struct RegisteredTasks {
     /// The tasks that this master did not know.
@@ -20,7 +20,8 @@ struct RegisteredTasks {
 }
 
 impl Master {
-    /// Records which frameworks have tasks or executors on the agent, and tells the agent to shut down removed ones.
+    /// Records which frameworks have tasks or executors on the agent. If such a framework was removed, this tells the
+    /// agent to shut the framework down.
     pub(super) fn record_reported_frameworks(
         &mut self,
         id: &AgentId,
@@ -41,8 +42,8 @@ impl Master {
         }
     }
 
-    /// Replaces the agent's custom executors with the reported ones. Executors of removed frameworks count too, because
-    /// they use resources until they end.
+    /// Replaces the master's list of the agent's custom executors with the list that the agent reports. The list
+    /// includes executors of removed frameworks, because those executors use resources until they end.
     pub(super) fn record_reported_executors(&mut self, id: &AgentId, held: Vec<AgentExecutor>) {
         let custom = held.into_iter().filter(|executor| !executor.info.id.is_built_in());
         let executors: BTreeMap<_, _> =
@@ -63,8 +64,8 @@ impl Master {
         }
     }
 
-    /// Reconciles the master's tasks with those that the agent reports. The agent is right, so a task that it lacks has
-    /// ended.
+    /// Reconciles the master's tasks with the tasks that the agent reports. The agent's report wins, so a task that the
+    /// agent does not report has ended.
     pub(super) fn reconcile_reported_tasks(&mut self, id: &AgentId, held: Vec<AgentTask>, was_unreachable: bool) {
         let mut missing = self.agents.get(id).map(|agent| agent.tasks.clone()).unwrap_or_default();
         let mut done = Vec::new();
@@ -167,7 +168,7 @@ impl Master {
         }
     }
 
-    /// Reports a task as DROPPED or GONE, because its agent has registered again without it.
+    /// Reports a task as DROPPED or GONE, because the task's agent has registered again and has not reported the task.
     fn on_task_missing(&mut self, id: &AgentId, key: &TaskKey) {
         let Some(task) = self.frameworks.task(key) else { return };
         if task.state().is_terminal() {

@@ -1,9 +1,12 @@
 //! Decides who owns a reservation, and which tasks may use it.
 //!
-//! An operator's reservation serves its whole role. A scheduler's reservation serves its owner, and tasks that name one
-//! of its volumes. Other users' schedulers are offered it too, so that they can name a volume, until they try to use it
-//! for other work. While the framework that made a reservation keeps it, the owner's other frameworks are treated like
-//! those of other users.
+//! Any task of the role may use a reservation that an operator has made. A reservation that a scheduler has made is
+//! only for its owner's tasks, and for tasks that name one of the reservation's volumes. The master also offers such a
+//! reservation to other users' schedulers, so that they can name a volume. It stops offering the reservation to a
+//! scheduler that tries to use it for other work.
+//!
+//! The framework that made a reservation can keep it for itself (see `Reserved::keeper`). The master then treats the
+//! owner's other frameworks like the frameworks of other users.
 
 use crate::{
     Master,
@@ -21,14 +24,16 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-/// The longest default failover timeout of commands and pools. These frameworks never reserve resources.
+/// The longest default failover timeout that Proffer's commands and worker pools use. Frameworks of those kinds never
+/// reserve resources.
 const COMMANDS_FAILOVER_MAX: Duration = Duration::from_secs(60);
 
-/// Says which reservations of its roles a framework is offered. Each variant includes the ones before it.
+/// Which reservations in a framework's roles the master offers to the framework. Each variant also includes the
+/// reservations of the earlier variants.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum OfferedReservations {
     OfOperators,
-    /// The framework is also offered the reservations of its own user.
+    /// The framework is also offered the reservations that belong to the framework's user.
     Own,
     #[default]
     All,
@@ -39,15 +44,17 @@ impl Reserved {
         self.by_scheduler == Some(true)
     }
 
-    /// Whether the principal owns the reservation. All services count as one owner, because each instance has its own
-    /// principal. Anybody owns a reservation from before the cluster was secured.
+    /// Whether the principal owns the reservation. All services count as one owner, because each instance
+    /// of a service has a different principal. A reservation that was made before the cluster required
+    /// credentials belongs to every principal.
     pub(super) fn belongs_to(&self, principal: &Principal) -> bool {
         !self.by.is_verified() || self.by == *principal || self.by.is_service() && principal.is_service()
     }
 
-    /// Returns the framework that keeps this reservation from `other`. A named framework keeps its reservations until
-    /// it is removed. An unnamed one may return under a new id, so it only keeps reservations with volumes, and only
-    /// while its scheduler is connected or expected back.
+    /// Returns the framework that made this reservation, if that framework still has an exclusive claim against the
+    /// framework `other`. A named framework keeps its claim until the framework is removed. An unnamed framework may
+    /// return under a new id. So it has a claim only on reservations with volumes, and only while its scheduler is
+    /// connected or expected to reconnect.
     pub(super) fn keeper<'a>(&self, other: &Framework, frameworks: &'a Frameworks) -> Option<&'a Framework> {
         let id = self.framework.as_ref().filter(|id| other.info.id.as_ref() != Some(*id))?;
         let maker = frameworks.get(id).filter(|maker| !maker.removed)?;
@@ -94,8 +101,8 @@ impl Agent {
         usable.iter().filter(is_offered).cloned().collect()
     }
 
-    /// Adds the owners and frameworks of a new task's volumes to its description, and records the volumes' use. The
-    /// agent stores this information beside the data.
+    /// Writes the owner and the framework of each of a new task's volumes into the task's description. The agent stores
+    /// this information beside the volume's data. Also updates `volume_uses` from the task.
     pub(crate) fn describe_volumes(&mut self, task: &mut Arc<TaskInfo>, frameworks: &Frameworks) {
         let owner = |resource: &Resource| {
             let volume = resource.kind.volume.as_ref()?;
@@ -123,7 +130,7 @@ fn reservation_id(resource: &Resource) -> Option<&ReservationId> {
     resource.kind.reservation.as_ref()?.id.as_ref()
 }
 
-/// Returns the reservations whose volumes these tasks name.
+/// Returns the reservations that contain a volume which one of these tasks uses.
 pub(crate) fn reservations_named_by(tasks: &[Arc<TaskInfo>]) -> BTreeSet<ReservationId> {
     let resources = tasks.iter().flat_map(|task| task.resources.iter());
     resources.filter(|resource| resource.kind.volume.is_some()).filter_map(reservation_id).cloned().collect()
@@ -163,8 +170,8 @@ impl Master {
         Err(reject(RejectionKind::Conflict, format!("{at}.resources"), message))
     }
 
-    /// Builds the record of a reservation that an operator makes. If the operator changes a reservation or reserves a
-    /// volume again, the earlier owner stays.
+    /// Builds the record of a reservation that an operator makes. If the operator changes an existing reservation, or
+    /// reserves a volume that had lost its reservation, the record keeps the earlier owner.
     pub(super) fn operators_reservation(&self, operator: &Principal, agent: &Agent, info: ReservationInfo) -> Reserved {
         let found = info.volumes.keys().find_map(|volume| agent.unreserved.get(volume));
         let old = agent.reservations.get(&info.id).filter(|old| old.info.role == info.role);
@@ -185,8 +192,8 @@ impl Master {
         reserved
     }
 
-    /// Marks the agents with this framework's reservations for allocation. The framework may no longer keep them from
-    /// its owner's other frameworks.
+    /// Makes the next allocation round look at the agents on which this framework has made reservations. The framework
+    /// may have lost its exclusive claim, so other frameworks of the same owner may now get those reservations.
     pub(crate) fn offer_reservations_again(&mut self, id: &FrameworkId) {
         if !self.frameworks.get(id).is_some_and(|framework| framework.has_reserved) {
             return;
@@ -209,8 +216,9 @@ impl Master {
         }
     }
 
-    /// Guesses which old reservations are a scheduler's, because masters before 0.5 did not store that. Any other old
-    /// reservation serves its whole role, until its owner's scheduler repeats it.
+    /// Guesses which old reservations a scheduler has made, because masters before 0.5 did not store that. Any task of
+    /// the role may use each remaining old reservation, until a scheduler of the reservation's owner sends the same
+    /// reservation again.
     pub(crate) fn migrate_reservations(&mut self) {
         let mut found = Vec::new();
         for (id, agent) in self.agents.iter() {
@@ -230,7 +238,8 @@ impl Master {
         let is_owners = |framework: &Framework| {
             is_lasting(framework) && framework.principal == *by && framework.info.roles.contains(&info.role)
         };
-        // In a service's role, the reservation may belong to an app, and an operator may only have changed it.
+        // If a service uses the role, the reservation may belong to an app. The recorded user may then be just an
+        // operator who changed the reservation.
         let has_scheduler = || {
             by.user().is_some()
                 && !self.is_role_of_service(&info.role)

@@ -1,7 +1,8 @@
-//! Dynamic reservations and persistent volumes, made by operators and frameworks.
+//! Handles dynamic reservations and persistent volumes, which operators and frameworks make.
 //!
-//! The registry stores each reservation, so it lasts while the agent is away, and every leader knows it. The agent
-//! removes the data of destroyed volumes. The master repeats that request until the agent confirms it.
+//! The registry stores each reservation. So a reservation lasts while its agent is disconnected, and every leader knows
+//! it. When a volume is destroyed, the master asks the agent to remove the data. The master repeats that request until
+//! the agent confirms the removal.
 
 use crate::{
     LogIndex, Master,
@@ -17,15 +18,16 @@ use std::{collections::BTreeSet, sync::Arc};
 /// The maximum number of reservations on one agent. The registry and the agent's view hold all of them.
 const RESERVATIONS_MAX: usize = 1000;
 
-/// The maximum number of wiped volumes in one log entry. It keeps the entry far below the size limit.
+/// The maximum number of wiped volumes in one log entry. This keeps an entry far below the log's size limit.
 const WIPED_MAX: usize = 1000;
 
-/// The maximum number of volumes on one agent. Their ids fit into one message, even if they are long.
+/// The maximum number of volumes on one agent. This many volume ids fit into one message, even if the ids are long.
 const VOLUMES_MAX: usize = 1000;
 
 impl Master {
-    /// Reserves resources of an agent, and replaces the reservation with the same id. A framework may reserve free
-    /// resources and those in its own offers. For an operator, the master rescinds any offer that conflicts.
+    /// Reserves resources of an agent. If the agent already has a reservation with the id `info.id`, the new
+    /// reservation replaces it. A framework may reserve free resources, and resources that are in its own offers. If
+    /// the caller is an operator, the master rescinds any offer that conflicts.
     pub(crate) fn reserve(
         &mut self,
         framework: Option<&FrameworkId>,
@@ -48,8 +50,9 @@ impl Master {
                 }
             }
         }
-        // Any scheduler of the role may repeat an operator's reservation unchanged. It may not repeat another user's,
-        // because it would then take that reservation for its own.
+        // Any scheduler of the role may send an operator's reservation again without changes. A scheduler
+        // may not do that with another user's reservation, because success would make the scheduler believe
+        // that it owns the reservation.
         if let Some(old) = old.filter(|old| old.is_schedulers() || *old.info != info) {
             self.check_owner(framework, old, "reservation.id")?;
         }
@@ -125,7 +128,7 @@ impl Master {
         self.remove_volume(principal, agent_id, volume)
     }
 
-    /// Destroys the data of one volume. The rest of its reservation stays.
+    /// Destroys the data of one volume. The other resources and volumes of the same reservation stay reserved.
     pub(crate) fn remove_volume(
         &mut self,
         principal: &Principal,
@@ -153,7 +156,7 @@ impl Master {
         Ok(Some(self.store_reservation(agent_id, rest, offers)))
     }
 
-    /// Ends a reservation, unless a task uses its resources.
+    /// Ends a reservation, unless a task uses the reserved resources.
     pub(crate) fn unreserve(
         &mut self,
         framework: Option<&FrameworkId>,
@@ -203,8 +206,8 @@ impl Master {
         self.agents.account(agent_id);
     }
 
-    /// A framework may only reserve for its own roles. An operator, for whom `framework` is `None`, may reserve for
-    /// any.
+    /// Whether the caller may reserve resources for the role. A framework may only reserve for its own roles. An
+    /// operator, for whom `framework` is `None`, may reserve for any role.
     pub(super) fn may_reserve_for(&self, framework: Option<&FrameworkId>, role: &Role) -> bool {
         framework.and_then(|id| self.frameworks.get(id)).is_none_or(|framework| framework.info.roles.contains(role))
     }
@@ -233,7 +236,7 @@ impl Master {
         })
     }
 
-    /// Returns the agent if it is connected. Only then does the master know which resources are in use.
+    /// Returns the agent if it is connected. The master only knows which resources are in use on a connected agent.
     fn connected_agent(&self, id: &AgentId) -> Result<&Agent, Refusal> {
         let Some(agent) = self.agents.get(id) else {
             return Err(if self.expects_lost_agents() && self.may_be_lost_agent(id) {
@@ -249,9 +252,10 @@ impl Master {
         }
     }
 
-    /// Returns the offers that must be rescinded if the agent's resources become `total`. These include all offers of
-    /// the calling framework on the agent, because it may reserve their resources. The call fails if the change affects
-    /// a task, or if a framework's change affects another framework's offer.
+    /// Returns the offers that the master must rescind if the agent's resources become `total`. These include all of
+    /// the calling framework's offers of this agent, because the framework may reserve the offered resources. Returns
+    /// an error if the change affects a task. Also returns an error if the caller is a framework and the change affects
+    /// another framework's offer.
     fn conflicting_offers(
         &self,
         id: &AgentId,
@@ -273,7 +277,7 @@ impl Master {
             if !own && left.subtract(&offer.resources).is_ok() {
                 continue;
             }
-            // Only an operator may displace the offers of others.
+            // Only an operator's reservation may cause the master to rescind another framework's offer.
             if framework.is_some() && !own {
                 let cause = format!("{} of agent {id} are offered to other frameworks", offer.resources);
                 return Err(Refusal::temporary(cause));
@@ -283,9 +287,9 @@ impl Master {
         Ok(conflicting)
     }
 
-    /// Checks that the role's limits allow `more` reserved resources. A framework must also respect the guarantees of
-    /// other roles, but an operator need not. `taken_back` lists the offers that are rescinded anyway. Returns the
-    /// further offers that must be rescinded to make room for an operator's reservation.
+    /// Checks that the role's limits allow reserving the additional resources `more`. If the caller is a framework,
+    /// this also checks the guarantees of other roles. `taken_back` lists the offers that the master will rescind
+    /// anyway. Returns any further offers that the master must rescind so that an operator's reservation fits.
     fn check_bounds(
         &self,
         framework: Option<&FrameworkId>,
@@ -332,13 +336,14 @@ impl Master {
 
     pub(crate) fn on_volumes_wiped(&mut self, id: &AgentId, volumes: Vec<VolumeId>) {
         let Some(agent) = self.agents.change(id) else { return };
-        // If the removal is older than a restore, the master lists these volumes as unreserved.
+        // If the registry was restored from a backup after the master requested the removal, the master has these
+        // volumes in `unreserved`.
         agent.unreserved.retain(|volume, _| !volumes.contains(volume));
         let wiped: Vec<VolumeId> = volumes.into_iter().filter(|volume| agent.discarded.remove(volume)).collect();
         if wiped.is_empty() {
             return;
         }
-        // An agent that was away for long may confirm too many volumes for one log entry.
+        // An agent that was disconnected for a long time may confirm more volumes than fit into one log entry.
         for volumes in wiped.chunks(WIPED_MAX) {
             let fact = Fact::AgentVolumesWiped { agent: id.clone(), volumes: volumes.to_vec() };
             agent.written = Some(self.out.append(&agent.principal, fact));
@@ -346,7 +351,7 @@ impl Master {
     }
 }
 
-/// Checks that the agent does not get too many reservations and volumes.
+/// Checks that the agent stays within the maximum numbers of reservations and volumes.
 fn check_count(id: &AgentId, agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
     let others = || agent.reservations.values().filter(|reserved| reserved.info.id != info.id);
     let volumes = info.volumes.len() + others().map(|reserved| reserved.info.volumes.len()).sum::<usize>();
@@ -357,7 +362,7 @@ fn check_count(id: &AgentId, agent: &Agent, info: &ReservationInfo) -> Result<()
     Err(Refusal::Conflict(message))
 }
 
-/// Checks that the ids of new volumes are free on the agent, and that the agent can keep their data.
+/// Checks that no other volume on the agent has the id of a new volume, and that the agent can store data permanently.
 fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
     let others = agent.reservations.values().filter(|reserved| reserved.info.id != info.id);
     let taken: BTreeSet<&VolumeId> = others.flat_map(|reserved| reserved.info.volumes.keys()).collect();
@@ -381,10 +386,11 @@ fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Checks that the agent has enough unreserved resources. `before` is what the reservation already has.
+/// Checks that the agent has enough unreserved resources for the reservation `info`. `before` has the resources that an
+/// existing reservation with the same id already holds.
 fn check_room(id: &AgentId, agent: &Agent, info: &ReservationInfo, before: &Resources) -> Result<(), Refusal> {
-    // If tasks use more than the agent has, the excess reduces the unreserved resources, unless this reservation covers
-    // it.
+    // Tasks can use more resources than the agent has. Such an excess reduces the available unreserved resources,
+    // except for the part of the excess that the new reservation provides.
     let excess = agent.used.minus(&agent.total).minus(&info.makes().minus(&agent.total)).as_registered();
     let mut available = agent.total.unreserved().minus(&excess);
     available.add(before);

@@ -1,8 +1,8 @@
-//! Decides how long a new leader waits for the agents of its registry.
+//! Decides how long a new leader waits for the agents in the registry to register again.
 //!
-//! While most agents are missing, the leader itself may be at fault, so they get the long `reregistration_timeout`.
-//! Once half are back, the others only get the timeout of any silent agent, because they may have died with the
-//! previous leader.
+//! While most agents are missing, the leader itself may be at fault, so it waits for the long `reregistration_timeout`.
+//! Once half of the agents have registered, the remaining agents only get the usual timeout for an agent that stops
+//! answering, because they may have failed together with the previous leader.
 
 use crate::{Master, effect::AgentState, state::timers::Timer};
 use proto_types::AgentId;
@@ -20,7 +20,7 @@ impl Master {
         }
     }
 
-    /// Counts an awaited agent that has registered.
+    /// Records that one more agent from the registry has registered with this leader.
     pub(super) fn count_return(&mut self) {
         let Some(needed) = self.returns_needed.checked_sub(1) else { return };
         self.returns_needed = needed;

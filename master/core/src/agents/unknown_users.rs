@@ -1,5 +1,5 @@
-//! Distinguishes a broken user lookup from a wrong user name. One agent cannot do that, so the master asks other
-//! agents.
+//! Finds out why an agent cannot look up a Unix user: either the lookup is broken on that machine, or the user name is
+//! wrong. One agent cannot tell these cases apart, so the master asks other agents about the name.
 
 use super::Agent;
 use crate::{Master, effect::AgentState};
@@ -9,10 +9,10 @@ use std::{
     time::Duration,
 };
 
-/// The master asks at most this many agents about a name at a time.
+/// The master asks at most this many agents at a time whether they know a Unix user.
 const ASKED_MAX: usize = 8;
 
-/// The time that agents get to answer, after which the master asks again.
+/// How long agents get to answer. After this time, the master asks about the user again.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// The Unix users that some agent cannot look up, by name.
@@ -22,7 +22,7 @@ pub(crate) struct UnknownUsers(BTreeMap<String, User>);
 #[derive(Debug, Default)]
 struct User {
     unknown_on: BTreeSet<AgentId>,
-    /// Whether another agent knows the user. It is `None` until there is an answer.
+    /// Whether another agent knows the user. This is `None` until the master has an answer.
     exists: Option<bool>,
     awaited: BTreeSet<AgentId>,
     next_question: Monotonic,
@@ -50,7 +50,8 @@ impl Master {
         }
     }
 
-    /// Users are added and removed, so the master repeats each question while some agent lacks the user.
+    /// Asks agents again about each Unix user that some agent still cannot look up. The answer can change, because
+    /// administrators add and remove users.
     pub(super) fn review_unknown_users(&mut self) {
         let due = self.unknown_users.0.iter().filter(|(_, user)| user.next_question <= self.now.monotonic);
         for name in due.map(|(name, _)| name.clone()).collect::<Vec<_>>() {

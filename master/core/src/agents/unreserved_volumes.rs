@@ -1,7 +1,8 @@
-//! Persistent volumes that have data but no reservation.
+//! Handles persistent volumes that have data but no reservation.
 //!
-//! Agents report their volumes when they register. The registry lacks some of them after a restore, and all of them if
-//! the agent has a new id. Their data stays until a reservation names the same volume id, or an operator removes it.
+//! Agents report their volumes when they register. The registry may lack some of those volumes after it was restored
+//! from a backup. It lacks all volumes of an agent that has a new id. The data of such a volume stays until a
+//! reservation names the same volume id, or until an operator removes the volume.
 
 use crate::{
     LogIndex, Master,
@@ -15,7 +16,7 @@ use proto_types::{
 use std::{collections::BTreeMap, sync::Arc};
 
 impl Agent {
-    /// Ends the reservations of an agent that is gone, and remembers their volumes.
+    /// Ends the reservations of an agent that is gone, and moves the volumes of those reservations to `unreserved`.
     pub(super) fn lose_volumes(&mut self) {
         let reservations = std::mem::take(&mut self.reservations);
         let volumes = reservations.values().flat_map(|reserved| {
@@ -28,7 +29,8 @@ impl Agent {
         self.discarded.clear();
     }
 
-    /// Builds the reservations from which [`Agent::lose_volumes`] can restore a gone agent's list of volumes.
+    /// Rebuilds reservations from a gone agent's list of volumes. Passing these reservations through
+    /// [`Agent::lose_volumes`] restores the list.
     pub(crate) fn lost_reservations(&self) -> Vec<Reserved> {
         let mut reservations = BTreeMap::new();
         for volume in self.unreserved.values() {
@@ -73,7 +75,8 @@ impl Master {
         }
     }
 
-    /// Removes the volumes that a new agent brings from the lost volumes of gone agents.
+    /// Handles a machine that registers under a new agent id and still has its volumes. Each such volume is no longer
+    /// lost, so this removes the volume from the gone agent that had it.
     pub(super) fn find_lost_volumes(&mut self, id: &AgentId, principal: &Principal) {
         let Some(agent) = self.agents.get(id).filter(|agent| !agent.unreserved.is_empty()) else { return };
         let gone = self.agents.gone.iter().rev().filter_map(|(_, id)| Some((id, self.agents.get(id)?)));
@@ -81,8 +84,8 @@ impl Master {
         let mut found = Vec::new();
         for volume in agent.unreserved.keys() {
             let mut owners: Vec<_> = gone.iter().filter(|(_, former)| former.unreserved.contains_key(volume)).collect();
-            // Volume ids are only unique on one agent. The hostname only breaks ties, because a machine may return
-            // under another name.
+            // Several gone agents can have the same volume id, because ids are only unique on one agent. The hostname
+            // only decides such ties, because a machine may return with another hostname.
             if owners.len() > 1 {
                 owners.retain(|(_, former)| former.info.hostname == agent.info.hostname);
             }
@@ -93,7 +96,7 @@ impl Master {
         }
     }
 
-    /// Stops listing the volumes of a reservation if its agent is gone.
+    /// If the agent is gone, this removes the reservation's volumes from the agent's list of lost volumes.
     pub(super) fn forget_lost_reservation(
         &mut self,
         framework: Option<&FrameworkId>,
@@ -146,7 +149,7 @@ impl Master {
         Some(written)
     }
 
-    /// Checks that a reservation may have the data of the unreserved volumes that it names.
+    /// Checks that the new reservation may take over the existing data of each unreserved volume that it names.
     pub(super) fn check_unreserved_volumes(
         &self,
         framework: Option<&FrameworkId>,
@@ -175,7 +178,8 @@ impl Master {
                     format!("the agent has a volume {id} with data of the framework {keeper}; use another id");
                 return Err(Refusal::Invalid { field: format!("reservation.volumes[{index}].id"), message });
             }
-            // Under another reservation, a volume in use would look free, and a second task could get it.
+            // If a volume that is in use got a different reservation, the volume would look free, and a
+            // second task could get it.
             let is_same = volume.reservation.as_ref() == Some(&info.id) && volume.role.as_ref() == Some(&info.role);
             if !is_same && agent.uses_volume(id) {
                 let message = format!("a task uses volume {id} with another reservation or role; stop it first");
@@ -185,7 +189,7 @@ impl Master {
         Ok(())
     }
 
-    /// Returns the name of the named framework that keeps an unreserved volume from `other`.
+    /// If an unreserved volume belongs to a named framework that is not `other`, this returns that framework's name.
     fn named_keeper(&self, volume: &VolumeInfo, other: Option<&FrameworkId>) -> Option<&str> {
         let other = other?;
         let id = volume.framework.as_ref().filter(|id| *id != other)?;
@@ -193,8 +197,8 @@ impl Master {
         Some(&keeper.info.name)
     }
 
-    /// Forgets all unconfirmed removals. A restored registry must not repeat them, because newer volumes may have the
-    /// same ids by now.
+    /// Cancels all removals of volumes that agents have not confirmed. After the registry is restored from a backup,
+    /// the master must not repeat old removals, because newer volumes may have the same ids by now.
     pub(crate) fn cancel_volume_removals(&mut self) {
         let pending = self.agents.iter().filter(|(_, agent)| !agent.discarded.is_empty());
         for id in pending.map(|(id, _)| id.clone()).collect::<Vec<_>>() {

@@ -1,19 +1,20 @@
 //! Decides which reservations and volumes a user's framework may change and use.
 //!
-//! Such a framework may change only its user's reservations, but may use all reservations of its role. The exception is
-//! a service's role. All teams' apps share that role, and a user may have it without the permission to deploy any of
-//! these apps.
+//! Such a framework may change only the reservations of its user. It may use all reservations of its role, unless a
+//! service also has that role. The apps of all teams share a service's role, and a user can have the role without being
+//! allowed to deploy any of those apps.
 
 use crate::{Master, agents::Reserved};
 use proto_types::{AgentId, FrameworkId, Principal, Resources, Role, VolumeId, VolumeInfo, scheduling::Refusal};
 
-/// The common end of the refusals for a service's reservation or volume.
+/// The last part of the error message when a user's framework asks for a reservation or volume that belongs
+/// to a service.
 pub(crate) const BELONGS_TO_SERVICE: &str =
     "belongs to a service such as marathon-lite, so a user's framework cannot have it";
 
 impl Master {
-    /// Returns the user who owns the calling framework. It is `None` for an operator, a service, or a framework without
-    /// a credential.
+    /// Returns the user who owns the calling framework. Returns `None` if the caller is an operator, a service, or a
+    /// framework without a credential.
     fn user_of_framework(&self, framework: Option<&FrameworkId>) -> Option<&Principal> {
         Some(&self.frameworks.get(framework?)?.principal).filter(|principal| principal.user().is_some())
     }
@@ -24,9 +25,12 @@ impl Master {
             .any(|(_, framework)| framework.principal.is_service() && framework.info.roles.contains(role))
     }
 
-    /// Whether a user's framework must not touch this reservation, because it may be a service's. If no verified
-    /// scheduler is recorded as its owner, the role decides. An app's reservation lacks such an owner if an operator
-    /// made it, or if the cluster was secured later.
+    /// Returns true if the caller is a user's framework and the reservation may belong to a service. The framework may
+    /// then neither use nor change the reservation.
+    ///
+    /// If the record names no authenticated scheduler as the owner, the reservation counts as belonging to a service
+    /// whenever a service has the reservation's role. An app's reservation lacks such an owner if an operator made the
+    /// reservation, or if it was made before the cluster required credentials.
     pub(super) fn is_closed_reservation(&self, framework: Option<&FrameworkId>, reserved: &Reserved) -> bool {
         let is_recorded = reserved.is_schedulers() && reserved.by.is_verified();
         self.user_of_framework(framework).is_some_and(|user| {
@@ -40,8 +44,8 @@ impl Master {
         owner.is_verified() && self.user_of_framework(framework).is_some_and(|user| user != owner)
     }
 
-    /// Checks that the caller may change a reservation. One from before the cluster was secured has no owner until its
-    /// first change.
+    /// Checks that the caller may change a reservation. A reservation that was made before the cluster required
+    /// credentials has no owner until somebody first changes it.
     pub(super) fn check_owner(
         &self,
         framework: Option<&FrameworkId>,
@@ -66,13 +70,13 @@ impl Master {
         Err(Refusal::Invalid { field: field.to_owned(), message })
     }
 
-    /// Whether a user's framework must not have this volume, because it may be an app's. That includes a volume without
-    /// a role.
+    /// Returns true if the caller is a user's framework and the volume may belong to an app. The framework may then not
+    /// reserve the volume. A volume with no recorded role also counts as possibly belonging to an app.
     pub(super) fn is_closed_unreserved_volume(&self, framework: Option<&FrameworkId>, volume: &VolumeInfo) -> bool {
         self.user_of_framework(framework).is_some() && (volume.app.is_some() || volume.role.is_none())
     }
 
-    /// Returns the first volume in a task's resources that its framework may not use.
+    /// Returns the first volume in a task's resources that the task's framework may not use.
     pub(crate) fn closed_volume<'a>(
         &self,
         framework: &FrameworkId,

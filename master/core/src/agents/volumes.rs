@@ -1,7 +1,8 @@
-//! Persistent volumes that the tasks of a group share.
+//! Handles persistent volumes that the tasks of a task group share.
 //!
-//! One task has the volume among its resources, and the others borrow it. That task may end first, so the master counts
-//! the borrowers. Their descriptions name the volume, so a new leader can count them again when the agent registers.
+//! One task has the volume among its resources, and the group's other tasks borrow the volume. The first task may end
+//! before the borrowers, so the master counts the borrowers of each volume. Each borrower's description names the
+//! volume, so a new leader can rebuild the counts when the agent registers.
 
 use crate::offers::{accept::reject, plan::FieldPath};
 use proto_types::{Rejection, RejectionKind, Resource, Resources, TaskInfo, VolumeId, task::DirectorySource};
@@ -46,7 +47,7 @@ pub(crate) fn borrowed_by(task: Option<&TaskInfo>) -> Vec<VolumeId> {
     task.into_iter().flat_map(TaskInfo::borrowed_volumes).cloned().collect()
 }
 
-/// Checks that a task mounts only its own volumes and those of its group.
+/// Checks that a task mounts only volumes that belong to the task itself or to another task of its group.
 pub(crate) fn check_mounts(
     at: FieldPath<'_>,
     task: &TaskInfo,

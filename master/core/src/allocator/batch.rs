@@ -1,4 +1,4 @@
-//! Collects the offers of a round for one framework.
+//! Collects the offers that one allocation round makes to one framework.
 
 use crate::{LogIndex, Master};
 use proto_types::{
@@ -14,7 +14,8 @@ pub(crate) struct Batch {
     offers: Vec<Offer>,
     details: Vec<OfferDetails>,
     weight: usize,
-    /// The event waits for this log entry, which is the last write about any of the offers' agents.
+    /// The master sends the event only after this log entry is committed. The entry is the latest write
+    /// about any agent in the batch.
     after: Option<LogIndex>,
 }
 
@@ -23,12 +24,13 @@ impl Batch {
         self.offers.is_empty()
     }
 
-    /// Adds the offer. If the batch has no space for it, the earlier offers are returned as a full batch.
+    /// Adds the offer to the batch. If the offer does not fit, this returns the earlier offers as a full batch and
+    /// begins a new batch.
     pub(super) fn add(&mut self, offer: &Offer, details: OfferDetails, after: Option<LogIndex>) -> Option<Self> {
         let weight = offer.weight() + details.weight();
         let full = (self.weight + weight > BATCH_MAX && !self.is_empty()).then(|| std::mem::take(self));
         if self.is_empty() {
-            // The session keeps the event, and most events have one offer.
+            // Allocate space for only one offer, because the session stores the event, and most events have one offer.
             self.offers.reserve_exact(1);
         }
         self.offers.push(offer.clone());
@@ -41,7 +43,8 @@ impl Batch {
     }
 
     pub(super) fn send(mut self, master: &mut Master, framework: &FrameworkId) {
-        // Simple schedulers take the first offer that fits, and should leave machines with GPUs to tasks that need them.
+        // Offers with GPUs go last. Simple schedulers take the first offer that fits, and should leave GPU machines to
+        // the tasks that need GPUs.
         self.offers.sort_by_key(|offer| offer.resources.scalar(&ResourceName::Gpus) > Scalar::ZERO);
         master.send_event(framework, self.after, Event::Offers(self.offers, self.details));
     }

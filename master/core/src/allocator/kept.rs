@@ -1,4 +1,5 @@
-//! Offers kept or reserved room to its own framework, or lends it to tasks that end before it is needed.
+//! Offers resources that the planner has saved for a framework, either in an earmark or by reserving a whole agent. The
+//! offer goes to that framework, or to a borrower whose tasks will end before the resources are needed.
 
 use super::search::Candidate;
 use crate::{
@@ -39,9 +40,9 @@ impl Master {
             .find_map(|(framework, demand)| self.backfill_offer(id, agent, &idle, framework, demand))
     }
 
-    /// Whether the earmark's room is offered to its own framework now. A gang's ready room is offered once, until the
-    /// planner marks all of it as ready again. Room that is not ready is only offered to a scheduler that asks for
-    /// parts.
+    /// Whether the master should offer the earmark's resources to the earmark's framework now. A gang's complete
+    /// resources are offered only once, until the planner marks the whole gang as ready again. An incomplete earmark is
+    /// offered only if its demand sets `offer_parts`.
     fn goes_to_owner(&self, earmark: &Earmark) -> bool {
         let Some(waiting) = self.planner.demand_of(earmark) else { return true };
         if earmark.is_ready() {
@@ -52,7 +53,8 @@ impl Master {
 
     fn offer_to_owner(&self, agent: &Agent, earmarks: &[(EarmarkId, &Earmark)]) -> Option<(Candidate, KeptParts)> {
         let Earmark { framework, role, .. } = earmarks[0].1;
-        // The offer includes the agent's free resources, because a task may need ports, or more than its demand said.
+        // The offer also includes the agent's free resources, because a task may need ports, or more resources than its
+        // demand stated.
         let room = self.as_cluster().room(role);
         let mut resources = room
             .beside_guarantees(agent, role, self.as_cluster().usable_on(agent, &agent.free, framework, role))
@@ -82,8 +84,8 @@ impl Master {
         let time = waiting.demand.time_limit?.saturating_add(ANSWER_TIME);
         let can_lend = |(id, earmark): &&(EarmarkId, &Earmark)| {
             !waiting.earmarks.contains(id)
-                // A framework has only one filter for each agent. Without this wait, it could be offered its own room
-                // and lent room in turns for ever.
+                // A framework has only one filter per agent. Without this wait, the master could alternate for ever
+                // between offering the framework its earmarked resources and lending it the same resources.
                 && (earmark.framework != *framework || self.now.monotonic.since(earmark.offered_at) >= REPEAT_EVERY)
                 && self.planner.demand_of(earmark).is_none_or(|lender| !lender.delayed_by.contains(framework))
                 && (self.roles.reclaimable(role).is_some() || self.roles.reclaimable(&earmark.role).is_none())

@@ -1,9 +1,12 @@
 //! The allocator decides which framework is offered which resources.
 //!
-//! A round looks at the agents that have changed. It looks at other agents only for frameworks that want offers again,
-//! and for roles whose headroom has grown. The allocator remembers every refusal until its cause ends, so an idle round
-//! costs nothing. A refusal is one bit in a set of [`Slots`]. Such a set contains the slot of a role only if it
-//! contains all active frameworks below that role.
+//! An allocation round looks at the agents that have changed since the last round. It looks at unchanged agents only if
+//! a framework wants offers again, or if a role's headroom has grown. Headroom is how much more a role may get under
+//! the limits and guarantees.
+//!
+//! When a framework can get no offer of an agent, the allocator remembers this refusal until its cause ends. So an idle
+//! round costs nothing. A refusal is one bit in a set of [`Slots`]. Such a set contains the slot of a role only if the
+//! set contains all active frameworks below that role.
 
 mod batch;
 mod kept;
@@ -35,11 +38,11 @@ pub struct RoundReport {
     pub offers: usize,
 }
 
-/// What earlier rounds found out. Each agent keeps its own [`Refusals`].
+/// The results of earlier allocation rounds. In addition, each agent stores its own [`Refusals`].
 #[derive(Debug, Default)]
 pub(crate) struct Allocator {
-    /// The frameworks that cannot get an offer of any agent, because they lack credit, headroom or budget, or have let
-    /// offers expire.
+    /// The frameworks that rounds skip on every agent. Such a framework has let offers expire, holds as many offers as
+    /// it can take, has used up its budget, or is in a role that has too little headroom.
     parked: Slots,
     waiting: Waiting,
     /// The unreserved free resources of the cluster after the last round.
@@ -49,13 +52,15 @@ pub(crate) struct Allocator {
 }
 
 impl Allocator {
-    /// Whether a role waits because of other roles' guarantees, and its headroom may have grown since the last round.
+    /// Whether other roles' guarantees block a waiting role, and that role may be allowed more resources
+    /// than in the last round.
     pub(crate) fn may_have_more_headroom(&self, master: &Master) -> bool {
         !self.waiting.behind_guarantees.is_empty()
             && (self.need_changes != master.roles.need_changes() || !master.agents.free.fits_in(&self.free))
     }
 
-    /// Removes and returns the starved frameworks of these roles that have enough headroom now.
+    /// Finds the frameworks in `roles` that waited because their role's headroom was too small for any offer, and that
+    /// now have enough headroom. Removes them from the waiting list and returns them.
     fn take_unblocked(&mut self, master: &Master, roles: &BTreeSet<Role>) -> Vec<(FrameworkId, Slot)> {
         let mut woken = Vec::new();
         for role in roles {
@@ -71,15 +76,17 @@ impl Allocator {
         woken
     }
 
-    /// An offer has reduced an unmet guarantee during a round. The frameworks that are no longer starved take part in
-    /// the rest of this round, and the next round offers them the other agents.
+    /// Wakes the frameworks that other roles' guarantees no longer block. This runs when an offer has reduced an unmet
+    /// guarantee during a round. The woken frameworks take part in the rest of this round. The next round offers them
+    /// the agents that this round has already visited.
     fn wake_behind_guarantees(&mut self, master: &mut Master) {
         let roles = self.waiting.behind_guarantees.clone();
         for (id, slot) in self.take_unblocked(master, &roles) {
             self.parked.remove(master.roles.ranking().ancestors(slot));
             master.frameworks.dirty.insert(id);
         }
-        // The next round still has to try their waiting agents.
+        // The roles stay in the set, because the next round still has to try the agents that wait for these
+        // roles' headroom.
         self.waiting.behind_guarantees = roles;
     }
 }
@@ -92,7 +99,8 @@ impl Master {
         self.allocator = allocator;
     }
 
-    /// The agent is lost, or has registered again and may be different now.
+    /// Forgets which frameworks can get no offer of the agent. The agent is lost, or has registered again
+    /// and may have changed.
     pub(crate) fn forget_refusals(&mut self, id: &AgentId) {
         if let Some(agent) = self.agents.change_unseen(id) {
             std::mem::take(&mut agent.refusals).clear(id, &mut self.allocator.waiting);
@@ -108,7 +116,7 @@ impl Master {
         }
     }
 
-    /// Rescinds the offer and pauses its framework, so that other frameworks get the resources first.
+    /// Rescinds an expired offer, and pauses offers to its framework so that other frameworks get the resources first.
     pub(crate) fn on_offer_expired(&mut self, id: &OfferId, expired: Monotonic) {
         let Some(offer) = self.offers.get(id).cloned() else { return };
         self.rescind([id.clone()]);

@@ -1,4 +1,4 @@
-//! Runs one round of allocation, and decides which agents it looks at in which order.
+//! Runs one allocation round, and decides which agents the round visits in which order.
 
 use super::{Allocator, RoundReport, search::Candidate};
 use crate::{
@@ -14,9 +14,10 @@ use std::{
 pub(super) struct Round<'a> {
     master: &'a mut Master,
     allocator: &'a mut Allocator,
-    /// The frameworks that may take offers of unchanged agents, each with its slots in the ranking.
+    /// The frameworks that may take offers even of agents that have not changed since the last round. The value lists
+    /// the framework's slots in the ranking.
     wanting: BTreeMap<FrameworkId, Vec<Slot>>,
-    /// The frameworks that got offers, in the order of their first ones.
+    /// The frameworks that got offers in this round, ordered by when each framework got its first offer.
     served: Vec<FrameworkId>,
     report: RoundReport,
 }
@@ -47,8 +48,8 @@ impl<'a> Round<'a> {
         round.report
     }
 
-    /// Returns the waiting roles whose headroom may have grown. Their frameworks want offers unless they are still
-    /// starved.
+    /// Returns the waiting roles whose headroom may have grown since the last round. Adds a waiting framework of those
+    /// roles to `wanting` if the headroom is now enough for an offer.
     fn review_headroom(&mut self) -> BTreeSet<Role> {
         let mut roles = self.allocator.waiting.relaxed_roles(&self.master.roles.take_relaxed());
         let master = &*self.master;
@@ -81,8 +82,9 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Offers the unchanged agents. A framework that has let its offers expire gets only one offer at a time. Its
-    /// search begins after the agent of its last expired offer, because it may be able to use only one of the agents.
+    /// Offers the agents that have not changed since the last round. A framework that has let its offers expire gets
+    /// only one offer at a time. The search for that offer begins after the agent of the framework's last expired
+    /// offer. So the framework sees every agent in turn, which matters if it can use only one of them.
     fn serve_wanting(&mut self, changed: &BTreeMap<AgentId, Handle>) {
         let mut taking = Vec::new();
         let mut resuming = BTreeSet::new();
@@ -107,7 +109,8 @@ impl<'a> Round<'a> {
         self.offer_range(Bound::Unbounded, Bound::Unbounded, changed, &mut silent);
     }
 
-    /// Offers the unchanged agents in a range of ids, until all frameworks in `taking` are parked.
+    /// Offers the unchanged agents in a range of ids. Stops early when no framework in `taking` can get any
+    /// more offers.
     fn offer_range(
         &mut self,
         mut start: Bound<AgentId>,
@@ -128,10 +131,12 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Offers the agent's free resources to one framework after another, until none wants the rest.
+    /// Offers the agent's free resources to one framework after another, until no framework wants the
+    /// remaining resources.
     fn offer_agent(&mut self, id: &AgentId) {
         self.report.agents += 1;
-        // The search changes the refusals while it reads the rest of the master.
+        // The refusals are moved out of the agent, because the search changes them while it borrows the
+        // rest of the master.
         let Some(agent) = self.master.agents.change_unseen(id) else { return };
         let mut refusals = std::mem::take(&mut agent.refusals);
         while let Some(agent) = self.master.agents.get(id)
@@ -140,7 +145,8 @@ impl<'a> Round<'a> {
             let takes_all = candidate.resources == agent.free;
             self.offer(id, candidate, None);
             if takes_all {
-                // Another search would forget the refusals, which still hold if the offer is declined.
+                // Another search would see no free resources and clear the agent's refusals. Those refusals are valid
+                // again if the framework declines this offer.
                 break;
             }
         }
@@ -220,8 +226,9 @@ impl<'a> Round<'a> {
     }
 }
 
-/// Whether the offer has resources that are reserved for a role above its own. They count towards a guarantee without
-/// using unreserved resources, so only this kind of offer gives other roles more headroom.
+/// Whether the offer has resources that are reserved for a role above the offer's role. Such resources
+/// count towards a guarantee without using up unreserved resources. So only this kind of offer lets other
+/// roles get more than before the offer.
 fn has_inherited_reservation(offer: &Offer) -> bool {
     offer
         .resources

@@ -15,17 +15,17 @@ const MEM_MIN: Scalar = Scalar::from_units(32);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum WhyNot {
     Constraint,
-    /// The framework has launched a task that a condition of the agent affects.
+    /// The agent has a failing condition, and the framework has launched a task there that the condition affects.
     Condition,
     /// Another framework has reserved the agent for a period.
     Reserved,
-    /// The usable resources are below the framework's minimum, or the master's.
+    /// The usable resources are below the framework's minimum for an offer, or below the master's minimum.
     TooLittle,
-    /// The role's limit leaves too little of the agent's free resources.
+    /// The role's limit allows too little of the agent's free resources for an offer.
     Limit,
-    /// The guarantees of other roles leave too little of the agent's free resources.
+    /// Too little is left for an offer after setting aside the guarantees of other roles.
     Guaranteed,
-    /// The framework has declined these resources of the agent, or more.
+    /// The framework has declined an offer of this agent that contained at least these resources.
     Filtered {
         until: Monotonic,
         /// Whether the scheduler let the offer expire instead of declining it.
@@ -41,21 +41,21 @@ pub(crate) enum WhyNot {
 /// How many more unreserved resources a role may be offered.
 #[derive(Debug, Default)]
 pub(crate) struct Headroom {
-    /// The limits of the role and of the roles above it leave this much.
+    /// How much more the role may get before it, or a role above it, reaches its limit.
     pub(crate) limit: Limits,
-    /// The unmet guarantees of other roles leave this much.
+    /// How much of the cluster's free resources is left after setting aside the unmet guarantees of other roles.
     pub(crate) spare: Limits,
-    /// Whether the role is reclaimable, and so may use the room in which guarantees are placed.
+    /// Whether the role is reclaimable. A reclaimable role may use the resources that agents keep free for guarantees.
     pub(crate) borrows: bool,
 }
 
 impl Headroom {
-    /// The part of an agent's free resources that the guarantees of other roles leave.
+    /// Returns the part of an agent's free resources that is left after setting aside the guarantees of other roles.
     pub(crate) fn beside_guarantees(&self, agent: &Agent, role: &Role, free: Resources) -> Resources {
         if self.borrows { free } else { agent.without_guarantees(free, role) }.shrunk_to(&self.spare)
     }
 
-    /// The lower of both bounds. Returns `None` if the resource is unbounded.
+    /// Returns the lower of `limit` and `spare` for one resource. Returns `None` if neither restricts the resource.
     pub(super) fn get(&self, name: &ResourceName) -> Option<Scalar> {
         self.limit.get(name).into_iter().chain(self.spare.get(name)).min()
     }
@@ -65,12 +65,12 @@ impl Headroom {
         self.get(name).is_none_or(|bound| bound > amount)
     }
 
-    /// The bounds that are lower than the amounts in `free`.
+    /// Returns the entries of `limit` and `spare` that are lower than the amounts in `free`.
     pub(super) fn bounds_below(&self, free: &Resources) -> Limits {
         self.limit.iter().chain(self.spare.iter()).filter(|(name, bound)| *bound < free.scalar(name)).cloned().collect()
     }
 
-    /// Whether the guarantees of other roles leave less of something than the limits do.
+    /// Whether other roles' guarantees restrict some resource more tightly than the limits do.
     pub(super) fn depends_on_guarantees(&self) -> bool {
         self.spare.iter().any(|(name, spare)| self.limit.get(name).is_none_or(|limit| *spare < limit))
     }
@@ -95,14 +95,15 @@ impl Cluster<'_> {
 }
 
 impl Master {
-    /// Whether the role's headroom is too small for an offer to the framework, however much an agent has free.
+    /// Whether limits and guarantees leave the role too little for any offer to the framework, even on an empty agent.
     pub(super) fn is_starved(&self, framework: &Framework, role: &Role, room: &Headroom) -> bool {
         !is_enough(framework, role, |name| room.get(name).unwrap_or(Scalar::MAX))
             && !self.roles.may_have_reservations(role)
     }
 }
 
-/// Whether the amounts reach the framework's minimum, or the master's if the framework has none.
+/// Whether the amounts reach the framework's minimum for an offer. If the framework has no minimum, the master's
+/// minimum applies.
 fn is_enough(framework: &Framework, role: &Role, amount: impl Fn(&ResourceName) -> Scalar) -> bool {
     match framework.wants.constraints.get(role).filter(|constraints| !constraints.minimum.is_empty()) {
         Some(constraints) => constraints.minimum.iter().all(|(name, minimum)| amount(name) >= *minimum),

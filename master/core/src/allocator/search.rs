@@ -1,4 +1,5 @@
-//! Finds the first framework in the ranking that gets an offer of an agent, and remembers why earlier ones don't.
+//! Finds the first framework in the ranking that can get an offer of an agent. Also remembers why the frameworks before
+//! it can get no offer.
 
 use super::{Allocator, Headroom, WhyNot, offerable, skipped_frameworks::Refusals, waiting::Waiting};
 use crate::{
@@ -30,7 +31,8 @@ struct Search<'a> {
 }
 
 impl Allocator {
-    /// Finds the agent's next offer. Returns `None` if no framework gets any of its free resources.
+    /// Finds the next offer to make of this agent. Returns `None` if no framework can get any of the
+    /// agent's free resources.
     pub(super) fn next_candidate(
         &mut self,
         master: &Master,
@@ -49,7 +51,8 @@ impl Allocator {
 }
 
 impl Search<'_> {
-    /// Returns the next member of `parent` that has not refused the agent and is not parked. Moves `position` past it.
+    /// Returns the next member of `parent` that is in neither `refusals` nor `parked`, and so may get an offer of the
+    /// agent. Moves `position` past that member.
     fn next_open(&self, parent: Slot, position: &mut usize) -> Option<Slot> {
         let members = self.ranking.members(parent);
         let found = members.first_outside(*position, [&self.refusals.slots, self.parked])?;
@@ -57,7 +60,8 @@ impl Search<'_> {
         Some(members.order()[found])
     }
 
-    /// Returns the first candidate below a slot. If there is none, later searches may skip the slot.
+    /// Returns the first framework below `slot` that can get an offer. If there is none, later searches may
+    /// skip the slot.
     fn first_below(&mut self, slot: Slot) -> Option<Candidate> {
         let candidate = match self.ranking.member(slot) {
             Member::FrameworksOf(role) => {
@@ -91,8 +95,9 @@ impl Search<'_> {
         None
     }
 
-    /// `may_wait` says whether the headroom cuts the agent's free resources. It becomes false once the agent is
-    /// recorded as waiting for more headroom, so that this happens only once.
+    /// Returns the first framework below `parent` that can get an offer. `may_wait` says whether the role's headroom is
+    /// smaller than the agent's free resources. The search sets `may_wait` to false after it has recorded that the
+    /// agent waits for more headroom, so it records this only once.
     fn among_frameworks(
         &mut self,
         role: &Role,

@@ -8,19 +8,22 @@ use crate::{
 use proto_types::{AgentId, FrameworkId, Resources, Role, resources::Limits};
 use std::collections::BTreeMap;
 
-/// A refusal holds until the free resources change, the framework is activated, its filter ends or its headroom grows.
+/// The frameworks that can get no offer of one agent. An entry holds until the agent's free resources change, the
+/// framework is activated, the framework's filter ends, or the headroom of the framework's role grows.
 #[derive(Debug, Default)]
 pub(crate) struct Refusals {
     pub(super) slots: Slots,
     free: Resources,
-    /// How many activations the ranking had counted at the last update.
+    /// The ranking's count of activations when `update` last ran.
     activations: u64,
-    /// The refusals in each of these roles hold only while its headroom stays within these bounds.
+    /// The headroom that each role had when its frameworks were skipped. A role's refusals end when the role's headroom
+    /// exceeds the stored bounds.
     bounds: BTreeMap<Role, Limits>,
 }
 
 impl Refusals {
-    /// The framework has a new filter. If it covers the free resources, no round has to ask the framework.
+    /// Records a framework's new filter. If the filter covers all of the agent's free resources, rounds skip the
+    /// framework on this agent.
     pub(crate) fn add_filter(&mut self, roles: &Roles, framework: &FrameworkId, role: &Role, refused: &Resources) {
         if refused.contains(&self.free)
             && let Some(slot) = roles.active_slot(role, framework)

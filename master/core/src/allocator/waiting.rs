@@ -1,4 +1,5 @@
-//! Remembers the agents and frameworks that wait for a role's headroom. When it grows, only these are tried again.
+//! Remembers the agents and frameworks that wait until limits and guarantees allow a role more resources (headroom).
+//! When a role's headroom grows, the allocator tries only the remembered agents and frameworks again.
 
 use super::Headroom;
 use crate::roles::RelaxedLimits;
@@ -17,9 +18,10 @@ pub(super) struct Waiting {
 
 #[derive(Debug, Default)]
 struct Waiters {
-    /// Each agent is tried again when the headroom for the resource exceeds its amount.
+    /// The waiting agents by resource, each with an amount. The allocator tries an agent again when the role's headroom
+    /// for the resource exceeds that amount.
     agents: BTreeMap<ResourceName, BTreeSet<(Scalar, AgentId)>>,
-    /// The frameworks for which the headroom is too small on any agent.
+    /// The frameworks for which the role's headroom is too small for an offer of any agent.
     starved: BTreeSet<FrameworkId>,
 }
 
@@ -41,7 +43,7 @@ impl Waiting {
         }
     }
 
-    /// The agent waits until the role's headroom exceeds one of the bounds.
+    /// Records that the agent waits until the role's headroom exceeds one of the `bounds`.
     pub(super) fn add_agent(&mut self, role: &Role, room: &Headroom, agent: &AgentId, bounds: &Limits) {
         let waiters = self.waiters(role, room);
         for (name, bound) in bounds.iter() {
@@ -77,7 +79,7 @@ impl Waiting {
         roles
     }
 
-    /// Records the role's new headroom, and keeps only the frameworks that are still starved.
+    /// Records the role's new headroom. Keeps only the waiting frameworks for which that headroom is still too small.
     pub(super) fn review(&mut self, role: &Role, room: &Headroom, is_starved: impl FnMut(&FrameworkId) -> bool) {
         self.behind_guarantees.remove(role);
         let waiters = self.waiters(role, room);
@@ -87,7 +89,8 @@ impl Waiting {
         }
     }
 
-    /// Removes and returns an agent of which the role may now get more than at the last attempt.
+    /// Removes and returns a waiting agent from which the role may now get more resources than at the
+    /// allocator's last attempt.
     pub(super) fn pop_agent(&mut self, role: &Role, room: &Headroom) -> Option<AgentId> {
         self.roles.get(role)?;
         let mut lists = self.waiters(role, room).agents.iter_mut();

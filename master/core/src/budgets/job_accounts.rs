@@ -1,5 +1,6 @@
-//! Tracks the resources that the accounts of job policies hold. A job counts for the account that it names, and other
-//! work for its owner's default account. Only the master sees both kinds, so it checks every launch against the limits.
+//! Tracks how many resources each account of a job policy holds. A batch job counts towards the account that the job
+//! names. Any other task counts towards its owner's default account. Only the master sees both kinds of tasks, so the
+//! master checks every launch against the accounts' limits.
 
 use super::Booking;
 use access::budget::{Budget, Budgets};
@@ -9,13 +10,13 @@ use proto_types::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The kind of a user's task, which decides the task's account.
+/// Whether a user's task is a batch job or other work. This decides which account the task counts towards.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Work {
-    /// A job only counts in the policy of its own framework. That framework has checked that the user may use the
-    /// account.
+    /// A batch job counts only in the policy of the framework that runs the job. That framework has already checked
+    /// that the user may use the account.
     Job { framework: FrameworkId, account: Option<String> },
-    /// Other work counts in every policy.
+    /// A task that is not a batch job counts in every job policy.
     Other,
 }
 
@@ -34,13 +35,14 @@ pub(super) struct JobAccounts {
     by_user: Holdings,
     /// The names of the frameworks that are services.
     names: BTreeMap<FrameworkId, String>,
-    /// The totals of each policy, in the order of the policies.
+    /// One entry for each job policy, in the order of the list of policies.
     totals: Vec<Totals>,
-    /// The limited accounts that hold less than before. Their users' frameworks may get more offers.
+    /// The accounts that have a limit and have released resources since `wake_relieved_users` last ran. The master may
+    /// now offer more to the frameworks of the users in such an account.
     pub(super) relieved: BTreeSet<String>,
 }
 
-/// The resources that each account of one policy holds, including its subaccounts.
+/// The resources that each account of one job policy holds. An account's sum includes its subaccounts.
 #[derive(Debug)]
 struct Totals {
     /// The name of the batch framework that has this policy.
@@ -50,7 +52,7 @@ struct Totals {
 
 /// A limit that an account puts on a user's work.
 pub(super) struct AccountLimit<'a> {
-    /// This is `None` if the policy requires an account, and the user has none.
+    /// The account's name. This is `None` if the policy requires an account, and the user has no account.
     account: Option<&'a str>,
     is_per_user: bool,
     pub(super) budget: Budget,
@@ -80,7 +82,8 @@ impl AccountLimit<'_> {
 }
 
 impl JobAccounts {
-    /// Returns the account for which the work counts in the policy with this index.
+    /// Returns the account that the work counts towards in `policy`. `index` is the position of `policy` in
+    /// the list of policies.
     fn account_of<'a>(&self, (index, policy): (usize, &'a Budgets), user: &str, work: &'a Work) -> Option<&'a str> {
         match work {
             Work::Job { framework, account } => {
@@ -113,14 +116,15 @@ impl JobAccounts {
         }
     }
 
-    /// Replaces the policies. `frameworks` lists the name of each policy's framework, in the same order.
+    /// Replaces the job policies. `frameworks[i]` is the name of the framework that has `policies[i]`.
     pub(super) fn set_policies(&mut self, policies: &[Budgets], frameworks: Vec<String>) {
         self.totals =
             frameworks.into_iter().map(|framework| Totals { framework, by_account: BTreeMap::new() }).collect();
         self.recount(policies);
     }
 
-    /// Records a service's name. `name` is `None` if the framework was removed or is not a service.
+    /// Records the name of a framework that is a service. `name` is `None` if the framework was removed or
+    /// is not a service.
     pub(super) fn set_name(&mut self, policies: &[Budgets], id: &FrameworkId, name: Option<&String>) {
         if self.names.get(id) != name {
             self.names.remove(id);
@@ -140,7 +144,8 @@ impl JobAccounts {
         }
     }
 
-    /// Lists the limits on a user's work. The `planned` tasks of an Accept count as held.
+    /// Lists the account limits that apply to a user's work. `planned` has the earlier tasks of the current Accept,
+    /// which count as already running.
     pub(super) fn limits_of<'a>(
         &self,
         policies: &'a [Budgets],

@@ -1,7 +1,9 @@
-//! Enforces the job policy for all frameworks: each user's budget, the limits of their account, and closed partitions.
+//! Enforces the job policy for all frameworks. The policy sets each user's budget, the limits of each account, and the
+//! partitions (groups of agents) that are closed to a user.
 //!
-//! Tasks and executors count towards a budget, but offers and kept room do not. The master rejects a launch that would
-//! exceed a budget. It also offers a user's own frameworks no more than the budget allows, so they simply wait.
+//! Tasks and executors count towards a budget. Offered and earmarked resources do not count. The master rejects a
+//! launch that would exceed a budget. It also offers a user's own frameworks no more than the budget allows, so those
+//! frameworks simply wait.
 
 mod job_accounts;
 pub(crate) mod usage;
@@ -28,11 +30,12 @@ use usage::Meter;
 #[derive(Debug, Default)]
 pub(crate) struct Accounts {
     policies: Vec<Budgets>,
-    /// The accounts by [`Owner::payer`].
+    /// The resources that each owner holds. The key is the result of [`Owner::payer`].
     accounts: BTreeMap<String, Account>,
-    /// For each framework of a user, that user's name and the resources that the framework holds.
+    /// For each framework that a user has started, the user's name and the resources that the framework holds.
     frameworks: BTreeMap<FrameworkId, (String, Quantities)>,
-    /// The users who have a budget, and hold less than before. Their frameworks may get more offers.
+    /// The users who have a budget and have released resources since `wake_relieved_users` last ran. The master may now
+    /// offer more to these users' frameworks.
     relieved: BTreeSet<String>,
     job_accounts: JobAccounts,
     pub(crate) meter: Meter,
@@ -46,14 +49,15 @@ struct Account {
     frameworks: BTreeSet<FrameworkId>,
 }
 
-/// The user towards whose limits a task counts.
+/// The user whose limits apply to a task, and the task's kind of work.
 #[derive(Debug)]
 pub(crate) struct Payer<'a> {
     user: &'a str,
     work: Work,
 }
 
-/// The resources of the earlier tasks of an Accept, which count towards the limits too.
+/// The resources of the tasks that the master has already planned in the current Accept. They count towards the limits
+/// like running tasks.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PlannedUse(Holdings);
 
@@ -97,13 +101,14 @@ impl Accounts {
         if booking == Booking::Subtract && !account.frameworks.is_empty() && self.may_be_limited(payer) {
             self.relieved.insert(payer.to_owned());
         }
-        // The batch framework bills its own jobs, with the times that their agents report.
+        // The meter skips batch jobs, because the batch framework bills them itself, using the times that
+        // the agents report.
         if !is_job {
             self.meter.book(payer, booking, amounts, now);
         }
     }
 
-    /// Books a task that a service runs for an owner.
+    /// Adds or subtracts the resources of a task that a service runs on behalf of an owner.
     pub(crate) fn book_task(&mut self, service: &FrameworkId, task: &TaskInfo, booking: Booking, now: Wall) {
         let Some(owner) = Owner::recorded(&task.options) else { return };
         let is_job = task.job_id().is_some();
@@ -119,7 +124,8 @@ impl Accounts {
         self.job_accounts.book(&self.policies, (user, &Work::Other), booking, amounts);
     }
 
-    /// Books tasks or an executor, if their framework is a user's.
+    /// Adds or subtracts the resources of a framework's tasks or executor. Does nothing unless a user owns
+    /// the framework.
     pub(crate) fn book_framework(&mut self, id: &FrameworkId, resources: &Resources, booking: Booking, now: Wall) {
         let Some((user, held)) = self.frameworks.get_mut(id) else { return };
         let user = user.clone();
@@ -155,7 +161,7 @@ impl Accounts {
         !self.limits_of(user).is_empty() || self.policies.iter().any(|policy| policy.default_account(user).is_some())
     }
 
-    /// Computes how much more a user may hold in addition to `claimed`.
+    /// Computes how much more a user's budget allows, if the resources `claimed` also count as used.
     fn room_of(&self, user: &str, claimed: &Quantities) -> Limits {
         let limits = self.limits_of(user);
         let held = |name| self.accounts.get(user).map(|account| account.held.get(name)).unwrap_or_default();
@@ -164,7 +170,8 @@ impl Accounts {
         left.collect()
     }
 
-    /// Like [`Accounts::room_of`], for work outside of jobs. The limits of the user's default account apply too.
+    /// Like [`Accounts::room_of`], but for tasks that are not batch jobs. The limits of the user's default account also
+    /// apply to such tasks.
     fn room_for_other_work(&self, user: &str, claimed: &Quantities) -> Limits {
         let mut room = self.room_of(user, claimed);
         for limit in self.limits_on_other_work(user) {
@@ -179,22 +186,23 @@ impl Accounts {
         self.job_accounts.limits_of(&self.policies, (user, &Work::Other), &Holdings::new())
     }
 
-    /// Whether a task's `need` and the earlier tasks of its Accept stay within all limits.
+    /// Whether the payer stays within all limits with the resources `need`, when the earlier tasks of the same Accept
+    /// (`planned`) also count.
     fn admits(&self, Payer { user, work }: &Payer<'_>, planned: &PlannedUse, need: &Quantities) -> bool {
         let of_accounts = self.job_accounts.limits_of(&self.policies, (user, work), &planned.0);
         self.room_of(user, &planned.of(user)).admit(need)
             && of_accounts.iter().all(|limit| limit.room(&Quantities::default()).admit(need))
     }
 
-    /// Returns the closed partition that keeps a user's own framework off the agent.
+    /// Returns the agent's partition if the job policy closes that partition to the user who owns the framework.
     pub(crate) fn closed_partition(&self, framework: &FrameworkId, agent: &Agent) -> Option<&str> {
         let policies =
             Some(&self.policies).filter(|policies| policies.iter().any(|policy| !policy.partitions.is_empty()))?;
         Budgets::closed_partition(policies, &self.frameworks.get(framework)?.0, &agent.info)
     }
 
-    /// Computes how much more a framework may be offered. Only users' frameworks are limited, because a service works
-    /// for many users.
+    /// Computes how much more the master may offer a framework. Only a framework that a user owns has such a limit,
+    /// because a service works for many users.
     pub(crate) fn room_for_offers(&self, framework: &Framework) -> Limits {
         let user = framework.principal.user().filter(|_| !self.policies.is_empty());
         user.map(|user| self.room_for_other_work(user, &framework.offered)).unwrap_or_default()
@@ -206,7 +214,7 @@ impl Accounts {
         self.frameworks.get(framework).is_some_and(|owner| !room(owner).admit(amounts))
     }
 
-    /// Whether these amounts for a demand would exceed the budget of its owner.
+    /// Whether giving `amounts` to the demand would exceed the budget of the user who owns the demand.
     pub(crate) fn is_exceeded(&self, by: &Principal, demand: &Demand, amounts: &Quantities) -> bool {
         let none = Quantities::default();
         let room = match (by.user(), &demand.owner) {
@@ -218,7 +226,7 @@ impl Accounts {
         !room.admit(amounts)
     }
 
-    /// Describes the limits on a user's work outside of jobs, and how much of them is left.
+    /// Describes the limits on a user's tasks that are not batch jobs, and how much each limit still allows.
     pub(crate) fn explain(&self, user: &str) -> String {
         self.explain_for(&Payer { user, work: Work::Other })
     }
@@ -233,21 +241,22 @@ impl Accounts {
     }
 }
 
-/// Builds the message for an agent in a partition that is closed to the user's work outside of jobs.
+/// Builds the message that says that the job policy closes the agent's partition to the user's tasks. This does not
+/// apply to batch jobs.
 fn closed_to(partition: &str, user: &str) -> String {
     format!("the agent is in the partition {partition}, which the job policy closes to {user}")
 }
 
 impl Cluster<'_> {
-    /// Whether the framework may get room on the agent.
+    /// Whether the framework may use resources of the agent.
     pub(crate) fn may_use(self, agent: &Agent, framework: &FrameworkId) -> bool {
         agent.is_open_to(framework) && self.budgets.closed_partition(framework, agent).is_none()
     }
 }
 
 impl Master {
-    /// Replaces all budgets. Each comes with the name of its batch framework. The shell stores the budgets, and sets
-    /// them again in each term.
+    /// Replaces all job policies. Each policy is paired with the name of its batch framework. The shell (the server
+    /// around this core) stores the policies, and calls this again in each term.
     pub fn set_budgets(&mut self, by_framework: Vec<(String, Budgets)>) {
         let (frameworks, policies): (_, Vec<_>) = by_framework.into_iter().unzip();
         self.budgets.job_accounts.set_policies(&policies, frameworks);
@@ -255,7 +264,8 @@ impl Master {
         self.budgets.relieved.extend(self.budgets.frameworks.values().map(|(user, _)| user.clone()));
     }
 
-    /// Marks the frameworks of users who have more room for the next allocation round.
+    /// Makes the next allocation round consider the frameworks of users whose budgets or account limits now
+    /// allow more resources.
     pub(crate) fn wake_relieved_users(&mut self) {
         let Accounts { policies, frameworks, relieved, job_accounts, .. } = &mut self.budgets;
         let accounts = std::mem::take(&mut job_accounts.relieved);
@@ -275,8 +285,8 @@ impl Master {
         }
     }
 
-    /// Checks that a user's frameworks reserve no more than the user's budget, because reservations keep other users
-    /// out.
+    /// Checks that the reservations of a user's frameworks stay within the user's budget. Reservations count because
+    /// other users cannot use the reserved resources.
     pub(crate) fn check_reserved_budget(
         &self,
         framework: Option<&FrameworkId>,
@@ -316,7 +326,8 @@ impl Master {
         }
     }
 
-    /// Checks that a task's owner may have `need` on the agent. Returns the payer to whom the plan must charge `need`.
+    /// Checks that the job policy allows the task's owner to use the resources `need` on the agent. Returns the user to
+    /// whom the plan must charge `need`.
     pub(crate) fn check_budget<'a>(
         &'a self,
         plan: &Plan,
@@ -332,7 +343,7 @@ impl Master {
         let need = need.quantities();
         let is_job = task.job_id().is_some() && principal.is_some_and(Principal::is_service);
         let payer = Payer { user, work: if is_job { Work::job(id, task) } else { Work::Other } };
-        // The batch framework checks the partitions of its jobs.
+        // The master skips the partition check for batch jobs, because the batch framework makes that check itself.
         let agent = self.agents.get(agent).filter(|_| !is_job);
         let message = match agent.and_then(|agent| Budgets::closed_partition(&self.budgets.policies, user, &agent.info))
         {

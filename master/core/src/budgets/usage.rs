@@ -8,22 +8,24 @@ use std::{
     sync::Arc,
 };
 
-/// The length of a period. It divides an hour, so each period lies within one hour of a report.
+/// The length of a billing period. An hour is a multiple of this length, so no period spans two hours of a report.
 const PERIOD_MS: u64 = 5 * 60 * 1000;
 
-/// The meter keeps the periods of one week.
+/// The meter keeps this many ended periods, which is one week.
 const PERIODS_MAX: usize = 7 * 24 * 12;
 
-/// If a batch framework has not asked for this long, the next one takes over the billing.
+/// If the billing framework has not asked for the usage for this long, another batch framework takes over the billing.
 const BILLER_TIMEOUT_MS: u64 = 10 * 60 * 1000;
 
-/// The batch framework with this name is the first choice for billing. The others follow in alphabetical order.
+/// The batch framework with this name is the first choice for billing. Other batch frameworks follow in
+/// alphabetical order.
 const FIRST_BILLER: &str = "batch";
 
-/// An answer gets no further periods once it has this many sums.
+/// The meter stops adding periods to an answer when the answer has this many sums. Each period has one sum per owner.
 const SUMS_MAX: usize = 5000;
 
-/// The usage of each owner in one period. For each of [`RESOURCES`], it is the held amount times the milliseconds.
+/// The usage of each owner in one billing period. For each of [`RESOURCES`], the usage is the amount held multiplied by
+/// the milliseconds for which it was held.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct UsagePeriod {
     pub end: Wall,
@@ -35,9 +37,9 @@ pub struct OtherWork {
     /// The amount of each of [`RESOURCES`] that each owner holds now, in thousandths.
     pub held: BTreeMap<String, [u64; 3]>,
     pub periods: Vec<Arc<UsagePeriod>>,
-    /// The running period. It is `None` if more periods have ended than fit into one answer.
+    /// The period that has not ended yet. This is `None` if the ended periods do not all fit into this answer.
     pub current: Option<UsagePeriod>,
-    /// The end of each period in this answer that the caller must not bill, because another framework does.
+    /// The end times of the periods in this answer that another framework bills. The caller must skip those periods.
     pub billed_elsewhere: Vec<Wall>,
 }
 
@@ -45,12 +47,12 @@ pub struct OtherWork {
 pub(crate) struct Meter {
     /// The owners who have held anything in the current period.
     owners: BTreeMap<String, Reading>,
-    /// The end of the current period. It only matters while there are owners.
+    /// The end of the current period. The value only matters while `owners` is not empty.
     end: Wall,
     ended: VecDeque<Arc<UsagePeriod>>,
     /// The frameworks that want to bill, each with the time of its last request.
     billers: BTreeMap<String, Wall>,
-    /// The framework that bills each period, by the period's end.
+    /// The framework that bills each period. The key is the period's end time.
     billed_by: BTreeMap<Wall, String>,
 }
 
@@ -58,7 +60,7 @@ pub(crate) struct Meter {
 struct Reading {
     held: Quantities,
     since: Wall,
-    /// The usage until `since`, in thousandths times milliseconds.
+    /// The usage in the current period up to the time `since`, in thousandths of a resource multiplied by milliseconds.
     used: [u128; 3],
 }
 
@@ -99,16 +101,17 @@ impl Meter {
         if now < self.end {
             return;
         }
-        // If whole periods were skipped, the clock has jumped or the machine has slept. That time is not billed.
+        // If whole periods have passed since the last call, the clock has jumped or the machine has slept. The meter
+        // does not bill the skipped periods.
         let start = Wall(now.0 - now.0 % PERIOD_MS);
         self.restart(self.end, start);
         self.end = Wall(start.0 + PERIOD_MS);
     }
 
-    /// Ends the current period now. The next one takes the rest of its time.
+    /// Ends the current period now. A new period covers the time up to the regular end of the current period.
     fn end_period_early(&mut self, now: Wall) {
         self.end_period(now);
-        // The end identifies a period, so two periods must not end at the same time.
+        // A period is identified by its end time, so two periods must not end at the same time.
         if self.ended.back().is_none_or(|last| last.end < now) {
             self.restart(now, now);
         }

@@ -12,7 +12,7 @@ use std::{sync::Arc, time::Duration};
 impl Master {
     /// Runs one stage of the planner, or one step of a stage, and applies its changes.
     pub(crate) fn plan(&mut self, stage: impl FnOnce(&mut Planner, Cluster<'_>) -> Vec<ClusterChange>) {
-        // `as_cluster` would borrow the planner too.
+        // This code cannot call `as_cluster`, because that method would also borrow `self.planner`.
         let cluster = Cluster {
             config: &self.config,
             now: self.now,
@@ -27,7 +27,7 @@ impl Master {
         }
     }
 
-    /// Runs a pass if one is due. `docs/internals/planner.md` explains the order of its stages.
+    /// Runs a pass of the planner if a pass is due. `docs/internals/planner.md` explains the order of the stages.
     pub(crate) fn review_demands(&mut self) {
         if !self.planner.begin_pass(self.now.monotonic) {
             return;
@@ -49,7 +49,7 @@ impl Master {
         self.plan(|planner, _| planner.retry_earmarks());
     }
 
-    /// Updates the facts that change with time alone.
+    /// Updates the parts of the planner's state that can change just because time has passed.
     fn update_planner(&mut self) {
         self.plan(Planner::forget_unrepeated_demands);
         if self.planner.has_period_changed(self.now.wall) {
@@ -59,7 +59,7 @@ impl Master {
         self.plan(Planner::place_guarantees);
     }
 
-    /// Keeps the room of ended and replaced tasks for their own frameworks.
+    /// When a task ends or is replaced, this saves the task's resources for the same framework.
     fn keep_own_room(&mut self) {
         for framework in self.planner.busy_frameworks() {
             for place in self.planner.unassign_places(&framework) {
@@ -69,7 +69,8 @@ impl Master {
         }
     }
 
-    /// Makes earmarks in fair order, and moves earlier ones to better agents.
+    /// Makes earmarks, which save resources for waiting tasks, in fair order. Then moves existing earmarks to agents
+    /// where the wait is shorter.
     fn make_earmarks(&mut self, pass: &mut Pass) {
         self.plan(|planner, cluster| planner.remove_newly_guaranteed(cluster, &pass.shares));
         for (framework, index) in self.planner.demands_in_fair_order(self.as_cluster(), &pass.shares) {
@@ -82,7 +83,8 @@ impl Master {
         self.plan(|planner, cluster| planner.finish_search(cluster, pass));
     }
 
-    /// Fills the earmarks of changed agents. This follows every input, so no offer or launch can take the room first.
+    /// Gives the free resources of each changed agent to the agent's earmarks, which save them for waiting tasks. The
+    /// master calls this after every input, so no offer or launch can take the resources first.
     pub(crate) fn keep_room(&mut self) {
         while let Some(agent) = self.agents.to_keep.first().cloned() {
             self.fill_earmarks(&agent);
@@ -93,7 +95,8 @@ impl Master {
     fn fill_earmarks(&mut self, agent: &AgentId) {
         let Some(mut room) = self.agents.get(agent).map(Agent::free_and_kept) else { return };
         self.plan(|planner, cluster| planner.remove_closed_earmarks(cluster, agent));
-        // What one earmark takes counts against the limits and guarantees of the next.
+        // The earmarks fill one at a time, because the resources that one earmark takes count in the checks of limits
+        // and guarantees for the next earmark.
         for earmark in self.planner.earmarks().ids_on(agent).collect::<Vec<_>>() {
             self.plan(|planner, cluster| planner.fill(cluster, earmark, &mut room));
         }
@@ -116,7 +119,7 @@ impl Master {
         Ok(Reply::Done)
     }
 
-    /// The framework is removed, so its demands and periods end.
+    /// Forgets the demands of a removed framework, and frees the agents that the framework had reserved for a period.
     pub(crate) fn forget_demands(&mut self, id: &FrameworkId) {
         self.plan(|planner, _| planner.forget_framework(id));
         if self.frameworks.with_periods.remove(id) {
@@ -187,7 +190,8 @@ impl Master {
         self.plan(Planner::reserve_agents);
     }
 
-    /// Reserves the agent or frees it, and takes its offers back from the frameworks that may no longer use it.
+    /// Reserves the agent for one framework, or ends that reservation. Then rescinds the agent's offers to the
+    /// frameworks that may no longer use the agent.
     fn reserve_for_period(&mut self, id: &AgentId, reserved_for: Option<(FrameworkId, String)>) {
         let Some(agent) = self.agents.change_unseen(id) else {
             debug_assert!(false, "the planner only reserves known agents");

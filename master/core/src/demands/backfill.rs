@@ -1,4 +1,5 @@
-//! Lends kept room to tasks that end before its demand can start.
+//! Implements backfill. While the master saves resources for a waiting demand, it lends those resources to short tasks
+//! that will end before the demand can start.
 
 use super::{
     Planner,
@@ -19,11 +20,13 @@ use proto_types::{
     wording::span,
 };
 
-/// An agent's kept room is offered to at most this many borrowing demands. The shortest tasks come first.
+/// At most this many demands may borrow the resources that an agent saves for other demands. The demands with the
+/// shortest tasks come first.
 const BACKFILL_MAX: usize = 32;
 
 impl Planner {
-    /// Chooses the demands that may borrow kept room, and records until when each earmark can lend its room.
+    /// Chooses the demands that may borrow resources which are saved for other demands. Also records, in each earmark,
+    /// when the earmark needs its resources back.
     pub(super) fn plan_backfill(&mut self, cluster: Cluster<'_>) -> Vec<ClusterChange> {
         self.period_starts.retain(|_, start| *start > cluster.now.wall);
         if self.period_starts.is_empty() {
@@ -47,7 +50,8 @@ impl Planner {
         Vec::new()
     }
 
-    /// Each framework's shortest demand goes before anybody's second.
+    /// Orders the demands that may borrow resources by their time limits. The shortest demand of every framework comes
+    /// before the second shortest demand of any framework.
     fn choose_borrowers(&self, now: Monotonic) -> Vec<(FrameworkId, String)> {
         let mut ranked = Vec::new();
         for (framework, list) in &self.lists {
@@ -63,7 +67,8 @@ impl Planner {
     }
 
     fn may_borrow(&self, waiting: &PendingDemand, now: Monotonic) -> bool {
-        // Agents that are reserved for a period count as missing, although they can be borrowed until it begins.
+        // A demand can have the obstacle `NoAgents` because another framework has reserved the agents for a period. The
+        // demand may still borrow such agents until the period begins.
         let may_lack_reserved_agents = !self.period_starts.is_empty() && waiting.obstacle == Some(Obstacle::NoAgents);
         waiting.demand.time_limit.is_some()
             && !waiting.demand.all_at_once
@@ -71,12 +76,14 @@ impl Planner {
             && (waiting.can_use_room() || may_lack_reserved_agents)
     }
 
-    /// The demands that may borrow kept room, in the order in which they get it.
+    /// The demands that may borrow resources which are saved for other demands. Earlier demands in the list
+    /// borrow first.
     pub(crate) fn borrowers(&self) -> &[(FrameworkId, String)] {
         &self.backfill
     }
 
-    /// When another framework's period begins on the agent. Returns `None` if the agent is not reserved yet.
+    /// Returns the start of the period for which another framework has reserved the agent. Returns `None` if no other
+    /// framework has reserved the agent yet.
     pub(crate) fn reserved_from(&self, cluster: Cluster<'_>, agent: &AgentId, framework: &FrameworkId) -> Option<Wall> {
         let (owner, _) = cluster.agents.get(agent)?.reserved_for.as_ref()?;
         if owner == framework {
@@ -85,13 +92,15 @@ impl Planner {
         Some(self.period_starts.get(agent).copied().unwrap_or(cluster.now.wall))
     }
 
-    /// Whether the framework has raised a time limit on a reserved agent. It then borrows no more of these agents.
+    /// Whether the framework has raised a task's time limit on an agent that another framework has reserved. Such a
+    /// framework may no longer borrow reserved agents.
     pub(crate) fn delays_periods(&self, framework: &FrameworkId) -> bool {
         self.delaying_periods.contains(framework)
     }
 
-    /// Records which demands and periods the framework has delayed by raising a time limit. It could otherwise keep
-    /// borrowing room with a short limit, and then raise that limit.
+    /// Records that the framework has raised a task's time limit on this agent, and so delays the demands and periods
+    /// that wait for the agent. Without this record, the framework could repeatedly borrow resources with a short time
+    /// limit, and then raise the limit.
     pub(crate) fn note_longer_time_limit(
         &mut self,
         cluster: Cluster<'_>,
@@ -110,7 +119,7 @@ impl Planner {
         Vec::new()
     }
 
-    /// Refuses a task in lent room if it could still be running when the lender needs that room.
+    /// Rejects a task that uses borrowed resources if the task could still be running when the lender needs them back.
     pub(crate) fn check_backfill(
         &self,
         cluster: Cluster<'_>,

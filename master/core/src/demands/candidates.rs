@@ -1,4 +1,4 @@
-//! Finds the agents that could take a demand's tasks, and what each further task would cost there.
+//! Finds the agents that could run a demand's tasks, and rates how costly one more task would be on each agent.
 
 use super::{
     Planner,
@@ -12,51 +12,54 @@ use crate::{agents::Agent, state::cluster::Cluster};
 use proto_types::{AgentId, FrameworkId, Role, resources::Quantities};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What an agent's tasks use, grouped by how their room can become free.
+/// The resources that an agent's tasks use, grouped by how those resources can become free.
 #[derive(Debug, Default)]
 pub(super) struct Occupancy {
-    /// Services keep their places, so waiting for them does not help.
+    /// The resources of services. Waiting for a service does not help, because its resources go to its replacement.
     services: Quantities,
-    /// Tasks without a time limit that have outlasted [`crate::Config::keep_room_for`]. They may never end.
+    /// The resources of tasks that have no time limit and have run longer than [`crate::Config::keep_room_for`]. Such
+    /// tasks may never end.
     pub(super) old: Quantities,
-    /// Workers of pools that are above their share. They end on request.
+    /// The resources of tasks whose framework ends tasks on request (a pool) and is above its fair share.
     releasable: Quantities,
-    /// Workers of pools that are within their share. Nobody asks for them, and they may run for as long as their pool.
+    /// The resources of tasks whose framework is a pool within its fair share. The master does not ask for these tasks,
+    /// so they may run for as long as the framework does.
     workers: Quantities,
-    /// The executors of reclaimable roles, and their tasks that are neither releasable nor stopping.
+    /// The resources of executors and tasks in reclaimable roles, except the tasks in `releasable` and `stopping`.
     reclaimable: Quantities,
-    /// The services among the reclaimable tasks.
+    /// The part of `reclaimable` that services use.
     reclaimable_services: Quantities,
-    /// Tasks that have been told to stop. Their room is as good as free, so no others are stopped in their place.
+    /// The resources of tasks that have been told to stop. The planner treats these resources as free, so it does not
+    /// stop further tasks for the same need.
     stopping: Quantities,
     /// What each framework uses in each role, apart from services and from stopping or releasable tasks.
     by_framework: BTreeMap<(FrameworkId, Role), Quantities>,
-    /// The part of that which belongs to frameworks that would demand it back.
+    /// The part of `by_framework` whose frameworks would demand the resources back after losing them.
     contested: Quantities,
 }
 
 pub(super) struct Candidate {
     pub(super) choice: Choice,
-    /// How many tasks could ever fit.
+    /// How many of the demand's tasks could ever fit on the agent.
     pub(super) most: u32,
-    /// How many tasks fit without waiting for old tasks. For a move, it is how many fit soon enough to justify the
-    /// move.
+    /// How many tasks fit without waiting for old tasks, which may never end. If the search moves an earmark, this is
+    /// instead how many tasks fit soon enough to justify the move.
     in_time: u32,
-    /// How many tasks fit while the workers of pools keep running.
+    /// How many tasks fit if the tasks in `Occupancy::workers` keep running.
     beside_workers: u32,
-    /// How many tasks fit without room that another demand would take back.
+    /// How many tasks fit without using resources that another framework would demand back.
     beside_contested: u32,
-    /// How many tasks fit while the unused guarantees stay on this agent.
+    /// How many tasks fit without using the resources that this agent keeps free for other roles' guarantees.
     beside_guarantees: u32,
-    /// What earlier earmarks and unused guarantees need.
+    /// The resources that the agent needs for its earlier earmarks and for other roles' unused guarantees.
     claimed: Quantities,
     unused: Quantities,
     stopping: Quantities,
-    /// The room of the tasks that could be asked to end, or be killed.
+    /// The resources of the tasks that the master could kill, or could ask their schedulers to end.
     victims: Quantities,
     is_avoided: bool,
     wastes_gpus: bool,
-    /// Whether the room would come from another [`Source`] than the search prefers.
+    /// Whether the resources would come from a [`Source`] that the search does not prefer.
     has_wrong_source: bool,
 }
 
@@ -69,16 +72,17 @@ pub(super) struct Cost {
     waits_for_ends: bool,
     needs_victims: bool,
     wastes_gpus: bool,
-    /// One victim can make room for several tasks, so an agent that already has victims goes first.
+    /// Stopping one task (a victim) can make room for several new tasks. So the search prefers an agent on which it
+    /// already needs victims.
     is_first_with_victims: bool,
     waits_for_wrong_source: bool,
     waits_for_contested: bool,
-    /// What the agent lacks, in thousandths of the task's scarcest resource.
+    /// How much the agent lacks of the scarcest resource, in thousandths of what one task needs of that resource.
     lack: u64,
 }
 
 impl Candidate {
-    /// Returns `None` if no further task fits.
+    /// Returns the cost of one more task on this agent, or `None` if no further task fits.
     pub(super) fn next_cost(&self) -> Option<Cost> {
         let need = &self.choice.need;
         let tasks = self.choice.tasks + 1;
@@ -111,14 +115,15 @@ impl Candidate {
     }
 }
 
-/// The lack of the scarcest resource, in thousandths of what one task needs of it.
+/// Divides `lack` by `need` for each resource, and returns the largest result in thousandths.
 fn thousandths(lack: &Quantities, need: &Quantities) -> u64 {
     let parts = need.iter().map(|(name, amount)| lack.get(name).milli().saturating_mul(1000).div_ceil(amount.milli()));
     parts.max().unwrap_or(0)
 }
 
 impl Planner {
-    /// Finds up to `most` candidates. The agents of moving earmarks come first, and then those from the cursor on.
+    /// Finds up to `most` agents that could run the demand's tasks. If the search moves earmarks, it first looks at the
+    /// present agents of those earmarks. It then continues with the agent at `pass.cursor`.
     pub(super) fn candidates(
         &self,
         cluster: Cluster<'_>,
@@ -128,7 +133,8 @@ impl Planner {
     ) -> Vec<Candidate> {
         let demand = &search.waiting.demand;
         let present: BTreeSet<_> = self.earmarks.in_group(search.moving()).map(|earmark| &earmark.agent).collect();
-        // A search only sees a part of a long list, so the next one begins elsewhere.
+        // If the demand lists many agents, one search sees only some of them. So each search begins at a
+        // different position.
         let first = if demand.agents.len() > most { pass.cursor % demand.agents.len() } else { 0 };
         let listed = demand.agents.iter().skip(first).chain(demand.agents.iter().take(first));
         let listed = listed.filter_map(|id| Some((id, cluster.agents.get(id)?)));
@@ -223,7 +229,8 @@ impl Planner {
         })
     }
 
-    /// Makes sure that the pass has the agent's occupancy, and counts the steps of looking at its tasks.
+    /// Stores the agent's `Occupancy` in the pass, unless the pass already has it. Adds the visited tasks
+    /// to `pass.steps`.
     fn sum_up_tasks(&self, cluster: Cluster<'_>, pass: &mut Pass, id: &AgentId, agent: &Agent, search: &Search<'_>) {
         if !pass.occupancy.contains_key(id) {
             pass.steps += agent.tasks.len();
@@ -233,7 +240,7 @@ impl Planner {
         }
     }
 
-    /// The room of the agent's tasks that end soon enough for a move.
+    /// Sums the resources of the agent's tasks that end soon enough to justify moving an earmark to this agent.
     fn freed_in_time(
         &self,
         cluster: Cluster<'_>,
@@ -270,8 +277,10 @@ impl Planner {
         others
     }
 
-    /// Whether a pool's earmark for a further worker gives way to the searching demand, which has less than the pool. A
-    /// pool within its share is not asked for workers, so both would otherwise wait beside idle room.
+    /// Whether the searching demand may displace `earmark`. This is allowed if the earmark belongs to a
+    /// pool (a framework that ends tasks on request), and the demand's framework would have no larger share
+    /// than the pool. The master asks no pool within its fair share to end tasks, so both frameworks would
+    /// otherwise wait while resources stay idle.
     fn gives_way(&self, pass: &Pass, id: EarmarkId, earmark: &Earmark, search: &Search<'_>, need: &Quantities) -> bool {
         id.priority == Priority::FairShare
             && search.priority == Priority::FairShare
@@ -330,13 +339,13 @@ impl Planner {
     }
 }
 
-/// The earmarks of an agent that a search does not move.
+/// The earmarks on an agent, except those that the current search is trying to move.
 #[derive(Default)]
 struct OtherEarmarks<'a> {
-    /// How many of them belong to the search's demand.
+    /// How many of the earmarks belong to the searching demand.
     own: u32,
-    /// Those that would fill before a new earmark.
+    /// The earmarks that would get free resources before a new earmark does.
     earlier: Vec<&'a Earmark>,
-    /// Those that would give way to a new earmark.
+    /// The earmarks that a new earmark would displace.
     displaced: Vec<EarmarkId>,
 }

@@ -13,16 +13,18 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-/// The master applies the changes of a stage in their order.
+/// A change that a stage of the planner asks for. The master applies the changes in the order in which the
+/// stage lists them.
 #[derive(Debug)]
 pub(crate) enum ClusterChange {
-    /// The agent has a new earmark. From now on, its earmarks are filled after each of its changes.
+    /// The agent has a new earmark. From now on, the master fills the agent's earmarks whenever the agent changes.
     WatchAgent(AgentId),
     /// The agent's last earmark has ended.
     UnwatchAgent(AgentId),
-    /// The agent's earmarks are filled again, although the agent has not changed.
+    /// The master fills the agent's earmarks again, although the agent has not changed.
     FillAgain(AgentId),
-    /// An earmark keeps `after` instead of `before`. Kept room is charged to the framework in its role.
+    /// An earmark now saves the resources `after` instead of `before`. The master charges saved resources to the
+    /// framework and its role.
     Keep {
         agent: AgentId,
         framework: FrameworkId,
@@ -30,18 +32,19 @@ pub(crate) enum ClusterChange {
         before: Resources,
         after: Resources,
     },
-    /// The agent keeps these parts of unused guarantees, and no others.
+    /// Sets the resources that the agent keeps free for unused guarantees. `parts` replaces the agent's earlier list.
     PlaceGuarantees {
         agent: AgentId,
         parts: Vec<GuaranteePart>,
     },
-    /// The allocator looks at the agent again, also for frameworks that could not use it before.
+    /// The allocator tries to offer the agent again, even to frameworks that could not use the agent earlier.
     OfferAgain(AgentId),
-    /// The guarantees of these roles are not lent to reclaimable roles.
+    /// Sets the roles whose unused guarantees the master does not lend to reclaimable roles.
     SetUnlent(BTreeSet<Role>),
-    /// The allocator ranks each service with this weight.
+    /// Sets the weight that each listed service has in the allocator's ranking.
     WeighServices(Vec<(Slot, ByScope<u64>)>),
-    /// The registry stores these demands with a period in place of the framework's earlier ones.
+    /// The registry stores the framework's demands that reserve agents for a period. `periods` replaces the
+    /// stored list.
     StorePeriods {
         framework: FrameworkId,
         periods: Vec<Demand>,
@@ -51,14 +54,14 @@ pub(crate) enum ClusterChange {
         agent: AgentId,
         reserved_for: Option<(FrameworkId, String)>,
     },
-    /// The offer is taken back, as if its framework had declined it.
+    /// The master rescinds the offer, and then acts as if the framework had declined the offer.
     Rescind(Arc<Offer>),
-    /// The offer ends early, as if it had expired at this time.
+    /// The master ends the offer early, as if the offer had expired at the time `at`.
     ExpireOffer {
         offer: OfferId,
         at: Monotonic,
     },
-    /// The framework hears which of its tasks it should end.
+    /// The master tells the framework which tasks the framework should end.
     RequestReleases {
         framework: FrameworkId,
         requests: Vec<ReleaseRequest>,
@@ -68,12 +71,12 @@ pub(crate) enum ClusterChange {
         grace: Duration,
     },
     ShutDownExecutor(ExecutorKey),
-    /// The agent's view shows that tasks which may never end use these amounts.
+    /// Publishes how much of the agent's resources is used by tasks that may never end.
     ShowOldTasks {
         agent: AgentId,
         amounts: Quantities,
     },
-    /// The framework's view shows these waits.
+    /// Publishes what the framework is waiting for.
     ShowWaits {
         framework: FrameworkId,
         waits: Waits,

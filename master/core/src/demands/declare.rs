@@ -16,7 +16,7 @@ use proto_types::{
 };
 use std::collections::BTreeMap;
 
-/// The role of each demand. A demand that names none is in the framework's first role.
+/// Returns the role of each demand. A demand without a role gets the framework's first role.
 pub(super) fn roles_of_demands(
     cluster: Cluster<'_>,
     id: &FrameworkId,
@@ -36,7 +36,8 @@ pub(super) fn roles_of_demands(
 }
 
 impl Planner {
-    /// Calls can overtake each other, so the scheduler numbers its lists.
+    /// Whether the master already has a list of demands that is newer than `version`. Calls can arrive out of order, so
+    /// the scheduler numbers its lists.
     pub(super) fn has_later_list(&self, id: &FrameworkId, version: u64) -> bool {
         self.lists.get(id).is_some_and(|list| list.version > Some(version))
     }
@@ -72,7 +73,7 @@ impl Planner {
         changes
     }
 
-    /// A demand with the same id and size keeps its earmarks.
+    /// Replaces the framework's demands. A demand keeps its earmarks if its id and its size have not changed.
     fn replace_demands(
         &mut self,
         cluster: Cluster<'_>,
@@ -105,7 +106,8 @@ impl Planner {
         let mut withdrawn = Vec::new();
         for old in self.demands_of(id) {
             match by_id.get(old.demand.id.as_str()).filter(|(demand, role)| old.continues_as(demand, role)) {
-                // A delayed demand keeps the room for which tasks were killed. If the delay is long, that room lapses.
+                // A delayed demand keeps only the earmarks for which the master has killed tasks. If the delay is long,
+                // those earmarks expire too.
                 Some((demand, _)) if demand.delayed => {
                     withdrawn.extend(old.earmarks.iter().filter(|id| !self.earmarks[**id].has_killed));
                 }
@@ -116,7 +118,8 @@ impl Planner {
         withdrawn
     }
 
-    /// The earmarks on agents that the demand does not admit, and those beyond its count.
+    /// Returns the earmarks that the demand no longer needs. An earmark is surplus if the demand does not accept its
+    /// agent, or if the demand has more earmarks than tasks.
     pub(super) fn surplus_earmarks(
         &self,
         cluster: Cluster<'_>,
@@ -138,8 +141,9 @@ impl Planner {
         surplus
     }
 
-    /// A session begins. Its scheduler may be of an earlier release, so it gets no new events until it asks for them.
-    /// The demands and places of the previous session last a while, so that a failover frees no room.
+    /// Prepares for a new session of the framework. The scheduler may come from an earlier release, so the master sends
+    /// it no newer kinds of events until it asks for them. The previous session's demands and saved resources stay for
+    /// a while, so that the framework does not lose those resources in a scheduler failover.
     pub(crate) fn expect_demands(&mut self, id: &FrameworkId, now: Monotonic) {
         let list = self.lists.entry(id.clone()).or_default();
         list.version = None;
@@ -150,7 +154,8 @@ impl Planner {
         }
     }
 
-    /// Forgets the demands that a new session has not repeated in time.
+    /// Forgets a framework's demands if its scheduler has begun a new session and has not set its demands
+    /// again in time.
     pub(super) fn forget_unrepeated_demands(&mut self, cluster: Cluster<'_>) -> Vec<ClusterChange> {
         let now = cluster.now.monotonic;
         let mut overdue = Vec::new();
@@ -174,7 +179,7 @@ impl Planner {
         changes
     }
 
-    /// The framework has left the role.
+    /// Forgets the framework's demands and earmarks in a role that the framework has left.
     pub(crate) fn forget_demands_in(&mut self, role: &Role, id: &FrameworkId) -> Vec<ClusterChange> {
         let mut changes = Vec::new();
         let mut earmarks = self.earmarks_of(id);
@@ -194,7 +199,8 @@ impl Planner {
         changes
     }
 
-    /// The role's settings have changed, so its demands may have other rights now.
+    /// Removes the earmarks that depend on the role's settings, because those settings have changed. The role's demands
+    /// may now be entitled to more or less.
     pub(crate) fn review_demands_in(&mut self, role: &Role) -> Vec<ClusterChange> {
         self.have_roles_changed = true;
         let mut affected = Vec::new();
@@ -210,7 +216,7 @@ impl Planner {
 }
 
 impl PendingDemand {
-    /// Whether earmarks for the new demand would have the same sizes as this one's.
+    /// Whether `new` needs earmarks of the same sizes as this demand does.
     fn continues_as(&self, new: &Demand, role: &Role) -> bool {
         let old = &self.demand;
         self.role == *role

@@ -1,5 +1,5 @@
-//! Divides the cluster by weight down a tree. The share that a branch does not want goes to the others. A branch can
-//! also have a minimum, which it gets whatever its weight is.
+//! Divides the cluster by weight down a tree. If a branch wants less than its share, the other branches get the rest. A
+//! branch can also have a minimum share, which it gets regardless of its weight.
 
 use crate::roles::{
     WEIGHT_DEFAULT_MILLI,
@@ -7,16 +7,17 @@ use crate::roles::{
 };
 use proto_types::{ResourceName, Scalar, resources::Quantities};
 
-/// The most repetitions of the division. With two scarce resources, each one at least halves the undivided rest.
+/// `divide` repeats the division at most this many times. With two scarce resources, each repetition at least halves
+/// the undivided part of the cluster.
 const DIVISIONS_MAX: usize = 8;
-/// A smaller rest is not divided again.
+/// `divide` stops when the undivided part of the cluster is smaller than this share.
 const LEFT_MIN: u128 = WHOLE / 1000;
-/// Shares are rounded, so smaller differences mean nothing.
+/// Shares are rounded, so two shares count as equal if they differ by less than this amount.
 pub(super) const ROUNDING: u128 = 10_000;
 
 pub(super) struct Division<'a> {
     total: &'a Quantities,
-    /// Parents stand before their children.
+    /// Each parent comes before its children in this list.
     branches: Vec<Branch>,
     leaves: Vec<Leaf>,
 }
@@ -27,9 +28,10 @@ struct Branch {
     children: Vec<usize>,
     weight: u128,
     wanted: u128,
-    /// Its limit, as a share of the cluster.
+    /// The branch's limit, as a share of the cluster.
     limit: Option<u128>,
-    /// Its minimum, which is the share of its services or of the used part of its guarantee.
+    /// The least share that the branch gets. This is the share that its services use, or the used part of
+    /// its guarantee.
     minimum: u128,
     fair: u128,
 }
@@ -61,7 +63,8 @@ impl<'a> Division<'a> {
         let branch = self.add_branch(parent, WEIGHT_DEFAULT_MILLI, None);
         let share = dominant(&amounts, self.total);
         self.branches[branch].wanted = share.min(WHOLE);
-        // This minimum keeps a leaf without tasks below its fair share, even if the others keep the whole cluster.
+        // With this tiny minimum, a leaf without tasks always counts as below its fair share, even if the minimums of
+        // other leaves take the whole cluster.
         self.branches[branch].minimum = 2 * ROUNDING;
         if share > 0 {
             self.leaves.push(Leaf { branch, amounts, share });
@@ -69,7 +72,7 @@ impl<'a> Division<'a> {
         branch
     }
 
-    /// The branch gets at least these amounts, as far as it wants them.
+    /// Raises the branch's minimum to these amounts. The branch still gets no more than it wants.
     pub(super) fn raise_minimum(&mut self, branch: usize, amounts: &Quantities) {
         let minimum = &mut self.branches[branch].minimum;
         *minimum = dominant(amounts, self.total).max(*minimum);
@@ -79,15 +82,17 @@ impl<'a> Division<'a> {
         self.branches[branch].fair
     }
 
-    /// The largest fair share among the children. Children that only get their minimum count if there are no others.
+    /// Returns the largest fair share among the children of `parent`. Ignores children that get only their minimum,
+    /// unless all children do.
     pub(super) fn largest_below(&self, parent: usize) -> u128 {
         let children = self.branches[parent].children.iter().map(|child| &self.branches[*child]);
         children.map(|child| (child.fair > child.minimum, child.fair)).max().map_or(0, |(_, fair)| fair)
     }
 
-    /// Shares of different dominant resources can add up to more than one cluster. As in DRF, they grow until a
-    /// resource is used up. But the totals do not show whether tasks fit together on the agents, so the shares only
-    /// grow up to `held`, which is the sum of the shares that running tasks have.
+    /// Computes the fair share of each branch. Shares with different dominant resources can add up to more than one
+    /// cluster, so the shares grow until a resource is used up, as in DRF. But the cluster's totals do not show whether
+    /// the tasks fit together on the agents. So the sum of the shares grows only up to `held`, which is the sum of the
+    /// shares of the running tasks.
     pub(super) fn divide(&mut self, held: u128) {
         self.sum_and_sort();
         self.branches[Self::ROOT].fair = WHOLE.max(self.branches[Self::ROOT].minimum);
@@ -108,8 +113,8 @@ impl<'a> Division<'a> {
         }
     }
 
-    /// Sums up the wishes and minimums of each branch. The children that want least for their weight are sorted first,
-    /// so that the others can divide what they leave.
+    /// Sums the wanted shares and the minimums below each branch. Also sorts the children so that the child that wants
+    /// least relative to its weight comes first. Later children can then divide what earlier children leave.
     fn sum_and_sort(&mut self) {
         let tree = &mut self.branches;
         for index in (0..tree.len()).rev() {
@@ -127,7 +132,8 @@ impl<'a> Division<'a> {
         }
     }
 
-    /// A child whose minimum exceeds its part gets that minimum, and the other children divide the rest again.
+    /// Divides the parent's share among its children by weight. If a child would get less than its minimum, it gets the
+    /// minimum, and the other children divide the rest again.
     fn divide_among_children(&mut self, parent: usize) {
         let mut open = self.branches[parent].children.clone();
         let mut rest = self.branches[parent].fair;
@@ -159,7 +165,7 @@ impl<'a> Division<'a> {
         }
     }
 
-    /// How much of the scarcest resource the fair shares take together.
+    /// Returns the fraction of the scarcest resource that all fair shares take together.
     fn share_given(&self) -> u128 {
         let given = |(name, total): &(ResourceName, Scalar)| {
             // The amounts are in millionths, so that many small shares lose little to rounding.

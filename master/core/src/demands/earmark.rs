@@ -1,4 +1,5 @@
-//! An earmark is a claim on the room of one agent. It takes what becomes free there before the allocator sees it.
+//! An earmark saves resources on one agent for a waiting task. The earmark takes resources as soon as they become free,
+//! before the allocator can offer them.
 
 use super::timing::USE_WITHIN;
 use proto_types::{
@@ -8,41 +9,46 @@ use proto_types::{
     time::{Monotonic, Wall},
 };
 
-/// Why an earmark may take room. The earlier kinds fill first.
+/// Why an earmark may take free resources. Earmarks of an earlier variant get free resources first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Priority {
     Place,
     Replacement,
     Guarantee,
-    /// A service within its fair share.
+    /// The earmark is for a service that is within its fair share.
     Service,
     FairShare,
 }
 
-/// How far an earmark has come. Each state includes what the earlier ones have reached.
+/// How far an earmark has come in collecting resources. The variants are in order of progress, so code can
+/// compare them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum State {
-    /// It lacks room, and a limit or a guarantee keeps it from taking what is free.
+    /// The earmark lacks resources. Some are free, but a limit or a guarantee forbids taking them.
     Bounded,
-    /// It lacks room until tasks end.
+    /// The earmark lacks resources, and waits for tasks to end.
     Collecting,
-    /// It has enough, but a part is on offer for other tasks.
+    /// The earmark has collected enough, but some of its resources are currently on offer for other tasks.
     Returning,
-    /// It waits for the other earmarks of its gang.
+    /// The earmark has enough. It belongs to a gang, whose tasks start together, and waits for the gang's
+    /// other earmarks.
     Full,
-    /// A task can start in it. Its next offer ignores the framework's filters.
+    /// A task can start with the earmark's resources. The next offer of those resources ignores the
+    /// framework's filters.
     Ready,
     Offered,
 }
 
-/// All agents fill their earmarks in the order of these ids, so two gangs never wait for each other.
+/// Every agent gives free resources to its earmarks in the order of these ids. So two gangs (groups of tasks that must
+/// start together) never wait for each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct EarmarkId {
     pub(crate) priority: Priority,
     pub(super) number: u64,
 }
 
-/// A claim on the room of one agent, for one task or for a gang's tasks there.
+/// Saves resources on one agent for one waiting task. For a gang, one earmark covers all of the gang's
+/// tasks on that agent.
 #[derive(Debug)]
 pub(crate) struct Earmark {
     pub(crate) framework: FrameworkId,
@@ -50,35 +56,39 @@ pub(crate) struct Earmark {
     pub(crate) agent: AgentId,
     pub(crate) purpose: KeptFor,
     pub(crate) need: Quantities,
-    /// The room that it keeps, without the part that is on offer.
+    /// The resources that the earmark has saved, except those that are currently on offer.
     pub(crate) kept: Resources,
     pub(crate) offer: Option<KeptOffer>,
-    /// The room that replaced tasks have freed for it. It may keep this room even while guarantees are unmet.
+    /// The resources that the earmark has taken over from the tasks that its demand replaces. The earmark may keep
+    /// these resources even while other roles' guarantees are unmet.
     pub(super) inherited: Quantities,
     pub(crate) state: State,
-    /// Whether it may take the room in which unused guarantees are kept. They move to another agent then.
+    /// Whether the earmark may take resources that the agent keeps free for unused guarantees. The planner then moves
+    /// those guarantees to another agent.
     pub(super) moves_guarantees: bool,
-    /// Whether the master has killed a task for the guarantees on its agent.
+    /// Whether the master has killed a task on the earmark's agent to meet a guarantee.
     pub(super) has_killed: bool,
     pub(super) made: Monotonic,
-    /// By this time, its scheduler must have used the ready room, stopped the replaced tasks, or asked for the place.
+    /// The time by which the scheduler must act. Depending on the earmark, the scheduler must launch a task with the
+    /// saved resources, stop the tasks that it replaces, or demand the resources of its ended task.
     pub(super) deadline: Monotonic,
-    /// When it was last offered.
+    /// When the earmark's resources were last offered.
     pub(crate) offered_at: Monotonic,
-    /// When its demand can start at the latest. This is only computed while other demands could borrow the room.
+    /// The latest time at which the earmark's demand will be able to start. The planner computes this time only while
+    /// other demands could borrow the earmark's resources.
     pub(crate) start: Option<Wall>,
-    /// When a place ends at the latest.
+    /// If the earmark saves the resources of an ended task (a place), the earmark ends at this time at the latest.
     pub(super) expires: Monotonic,
 }
 
-/// Kept room that is on offer. It returns to its earmark unless a task takes it.
+/// The resources of an earmark that are currently on offer. They return to the earmark unless a task takes them.
 #[derive(Debug)]
 pub(crate) struct KeptOffer {
     pub(crate) id: OfferId,
     pub(crate) amounts: Quantities,
-    /// Whether the demand itself can start on the offer.
+    /// Whether the offer is enough for the earmark's own demand to start.
     pub(crate) is_ready: bool,
-    /// If the room is lent for backfill, its tasks must have ended by then.
+    /// If the offer lends the resources to other tasks (backfill), those tasks must end by this time.
     pub(crate) until: Option<Wall>,
 }
 
@@ -115,12 +125,12 @@ impl Earmark {
         self.state >= State::Ready
     }
 
-    /// Leaves out the resources that the earmark does not need.
+    /// Returns `amounts` without the kinds of resources that the earmark does not need.
     pub(super) fn relevant(&self, amounts: &Quantities) -> Quantities {
         self.need.iter().map(|(name, _)| (name.clone(), amounts.get(name))).collect()
     }
 
-    /// The kept room, including the part that is on offer.
+    /// The resources that the earmark has saved, including those that are currently on offer.
     pub(crate) fn collected(&self) -> Quantities {
         let mut amounts = self.offer.as_ref().map(|offer| offer.amounts.clone()).unwrap_or_default();
         amounts.add(&self.kept);

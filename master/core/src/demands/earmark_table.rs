@@ -1,4 +1,4 @@
-//! Stores the earmarks, and keeps the indexes by agent and by demand consistent with them.
+//! Stores the earmarks, and maintains two indexes of them: one by agent and one by demand.
 
 use super::{
     Planner,
@@ -38,12 +38,12 @@ impl Earmarks {
         self.by_id.values()
     }
 
-    /// The ids of the agent's earmarks, in the order in which they fill.
+    /// The ids of the agent's earmarks, in the order in which the earmarks get free resources.
     pub(super) fn ids_on(&self, agent: &AgentId) -> impl Iterator<Item = EarmarkId> + use<'_> {
         self.by_agent.get(agent).into_iter().flatten().copied()
     }
 
-    /// The agent's earmarks, in the order in which they fill.
+    /// The agent's earmarks, in the order in which they get free resources.
     pub(crate) fn on(&self, agent: &AgentId) -> impl Iterator<Item = (EarmarkId, &Earmark)> + use<'_> {
         self.ids_on(agent).map(|id| (id, &self[id]))
     }
@@ -104,7 +104,8 @@ impl Planner {
         listed_in.insert(self.earmarks.insert(priority, earmark));
     }
 
-    /// Frees the earmark's room. A gang loses all its earmarks, so the earmark may already have gone with another one.
+    /// Removes the earmark and frees its resources. Removing one earmark of a gang removes all of the gang's earmarks,
+    /// so an earlier call may already have removed this earmark.
     pub(super) fn remove_earmark(&mut self, id: EarmarkId, changes: &mut Vec<ClusterChange>) {
         if self.earmarks.get(id).is_none() {
             return;
@@ -139,7 +140,7 @@ impl Planner {
         }
     }
 
-    /// Replaces the room that an earmark keeps.
+    /// Replaces the resources that an earmark has saved.
     pub(super) fn set_kept(&mut self, id: EarmarkId, kept: Resources, changes: &mut Vec<ClusterChange>) {
         let earmark = &mut self.earmarks[id];
         if earmark.kept == kept {
@@ -154,7 +155,8 @@ impl Planner {
         });
     }
 
-    /// The earmark and all others that are only of use together with it.
+    /// Returns all earmarks of the gang if this earmark belongs to a gang, because a gang can only use them together.
+    /// Otherwise, returns only this earmark.
     pub(super) fn group_of(&self, id: EarmarkId) -> Vec<EarmarkId> {
         match self.demand_of(&self.earmarks[id]) {
             Some(waiting) if waiting.demand.all_at_once => waiting.earmarks.iter().copied().collect(),
@@ -162,13 +164,14 @@ impl Planner {
         }
     }
 
-    /// The earmarks of the framework's demands, and its places.
+    /// All earmarks of the framework: those for its demands, and those that save the resources of its ended tasks.
     pub(super) fn earmarks_of(&self, framework: &FrameworkId) -> Vec<EarmarkId> {
         let Some(list) = self.lists.get(framework) else { return Vec::new() };
         list.waiting.values().flat_map(|waiting| &waiting.earmarks).chain(&list.places).copied().collect()
     }
 
-    /// Whether the earmark's demand or its framework's places list it. A demand has at most one earmark for each task.
+    /// Checks that the earmark is listed in its demand, or else among its framework's places. Also checks that the
+    /// demand has at most one earmark for each task.
     pub(crate) fn is_listed(&self, id: EarmarkId) -> bool {
         let earmark = &self.earmarks[id];
         match self.demand_of(earmark) {

@@ -1,9 +1,10 @@
-//! Computes the fair share of each framework in each role. The cluster is divided by weight down the tree of roles, and
-//! the share that one does not want goes to the others. A scheduler that takes offers but sets no demands counts as
-//! wanting everything.
+//! Computes the fair share of each framework in each role. The cluster is divided by weight down the tree of roles. If
+//! a role or framework wants less than its share, the others get the rest. A scheduler that takes offers but sets no
+//! demands counts as wanting everything.
 //!
-//! Within a role, each user has one share. A service gets a part of the share of each user that it works for, and its
-//! own policy decides whose tasks use the sum. In a role without frameworks of users, a service has one share.
+//! Within a role, each user has one share. A service that works for several users gets a part of each user's share. The
+//! service's own policy decides whose tasks use the sum of those parts. If no user has a framework in the role, each
+//! service has one share.
 
 use super::{
     Planner,
@@ -25,27 +26,29 @@ use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub(super) struct FairShares {
-    /// The cluster without its GPUs, and with them. GPUs only count if the room in question has some.
+    /// The cluster's total resources, first without GPUs and then with GPUs. A share includes GPUs only if the
+    /// resources being decided on include GPUs.
     totals: ByScope<Quantities>,
     members: Members,
-    /// What the tasks of each role and the roles below it use.
+    /// The resources that tasks use in each role, including the roles below it.
     used: BTreeMap<Role, Quantities>,
-    /// What the earmarks of each role and the roles below it need.
+    /// The resources that earmarks need in each role, including the roles below it.
     claimed: BTreeMap<Role, Quantities>,
-    /// The part of these claims that counts towards guarantees.
+    /// The part of `claimed` that counts towards guarantees.
     guaranteed: BTreeMap<Role, Quantities>,
     owners: Vec<Owner>,
-    /// The lowest rank of any scheduler that takes offers and sets no demands.
+    /// The lowest result of `rank` among the schedulers that take offers but set no demands.
     pub(super) undeclared_rank: Option<u128>,
-    /// The fair shares of services, in thousandths of the largest share of a user in their role.
+    /// The fair share of each service, in thousandths of the largest share that a user has in the service's role.
     pub(super) weights: Vec<(Slot, ByScope<u64>)>,
 }
 
-/// Where a role is in the division's tree.
+/// The indexes of a role's branches in the `Division`.
 #[derive(Clone, Copy)]
 struct RoleBranches {
     whole: usize,
-    /// The role's own frameworks compete with the roles below it as one child.
+    /// The branch for the role's own frameworks. Together, those frameworks compete with the child roles
+    /// like one more child role.
     frameworks: usize,
 }
 
@@ -78,7 +81,8 @@ impl FairShares {
         shares
     }
 
-    /// Sets the shares of this scope and the next, so that a cluster without GPUs is divided only once.
+    /// Computes the fair shares for `scope`, which is 0 without GPUs and 1 with GPUs. The result for scope 0 is also
+    /// stored for scope 1, so a cluster without GPUs needs only one division.
     fn divide(&mut self, planner: &Planner, cluster: Cluster<'_>, scope: usize) {
         let total = &self.totals[scope];
         let mut tree = Division::new(total);
@@ -100,7 +104,8 @@ impl FairShares {
             let mut fair = leaves.next().unwrap_or(0);
             let has_several = member.parts.len() > 1;
             for (part, equal) in member.parts.values().zip(&mut leaves) {
-                // If the service gives a user more than this part, that user's frameworks pay, and not the other users.
+                // If the service runs more for a user than the `equal` part, the excess comes out of that user's share.
+                // The shares of other users do not shrink.
                 let used = dominant(&part.used, total).min(tree.fair(owners[part.owner]));
                 fair += if has_several { equal.max(used) } else { equal };
             }
@@ -121,7 +126,8 @@ impl FairShares {
         }
     }
 
-    /// Returns the dominant share of a member's `amounts`, and its fair share. GPUs only count if `about` has some.
+    /// Returns the dominant share of the framework's `amounts`, and the framework's fair share. Both shares include
+    /// GPUs only if `about` has GPUs.
     fn share_and_fair(
         &self,
         framework: &FrameworkId,
@@ -134,7 +140,8 @@ impl FairShares {
         member.map_or((0, 0), |member| (dominant(&amounts(member), &self.totals[scope]), member.fair[scope]))
     }
 
-    /// Whether the framework may earmark `need` after `earlier`. The last earmark may take it beyond its fair share.
+    /// Whether the framework's fair share allows an earmark for `need`, in addition to the resources `earlier`. A
+    /// framework below its fair share may have the earmark even if the earmark takes it above that share.
     pub(super) fn may_claim(
         &self,
         framework: &FrameworkId,
@@ -148,7 +155,8 @@ impl FairShares {
             || self.share_and_fair(framework, role, need, |member| before(member).plus(need)).0 <= fair + ROUNDING
     }
 
-    /// Whether the framework is at least as near its fair share with `need` as without it, after it has got `earlier`.
+    /// Whether `need` would leave the framework at least as near to its fair share as it would be without `need`. Both
+    /// sides of the comparison include the resources `earlier`.
     pub(super) fn approaches_share(
         &self,
         framework: &FrameworkId,
@@ -162,9 +170,9 @@ impl FairShares {
         before.midpoint(after) <= fair + ROUNDING
     }
 
-    /// Whether the framework may claim this room, and the demand's user has some share left too. A user who has exactly
-    /// the fair share still gets one earmark for a framework that is behind, so that the user's small tasks cannot
-    /// starve their large ones.
+    /// Whether both the framework's fair share and the share of the demand's user allow an earmark for `need`. A user
+    /// who has exactly the fair share still gets one earmark for a framework that is below its own share. Otherwise,
+    /// the user's small tasks could starve the user's large tasks.
     pub(super) fn may_earmark(
         &self,
         framework: &FrameworkId,
@@ -187,21 +195,21 @@ impl FairShares {
                 || self.members.get(&(framework.clone(), waiting.role.clone())).is_none_or(has_share_left))
     }
 
-    /// Whether the framework would be within its fair share if it used so much more.
+    /// Whether the framework would be within its fair share if it also used `need`.
     pub(super) fn has_room_for(&self, framework: &FrameworkId, role: &Role, need: &Quantities) -> bool {
         let (share, fair) = self.share_and_fair(framework, role, need, |member| member.used.plus(need));
         share <= fair + ROUNDING
     }
 
-    /// Whether the earmark's framework stays within its fair share with all its earmarks. If so, it will not be asked
-    /// to give that room back.
+    /// Whether the earmark's framework stays within its fair share when all of the framework's earmarks are counted. If
+    /// so, the master will not ask the framework to give the earmarked resources back.
     pub(super) fn covers_claims(&self, Earmark { framework, role, need, .. }: &Earmark) -> bool {
         let (share, fair) = self.share_and_fair(framework, role, need, |member| member.used.plus(&member.claimed));
         share <= fair + ROUNDING
     }
 
-    /// Whether the demand's framework, with `need` added, would have no larger share than the framework of `other`
-    /// uses. If the framework is a service, only its work for the demand's user counts.
+    /// Whether the demand's framework, even with `need` added, would have no larger share than the tasks of
+    /// `other.framework` have. If the demand's framework is a service, only its work for the demand's user counts.
     pub(super) fn stays_below(
         &self,
         framework: &FrameworkId,
@@ -222,7 +230,8 @@ impl FairShares {
         share > fair + ROUNDING
     }
 
-    /// Whether the framework has demands and is not above its fair share. It then earmarks again what it loses.
+    /// Whether the framework has demands and is not above its fair share. If such a framework loses resources, it gets
+    /// an earmark to win them back.
     pub(super) fn waits_within_share(&self, framework: &FrameworkId, role: &Role, about: &Quantities) -> bool {
         let member = self.members.get(&(framework.clone(), role.clone()));
         let wanted = member.and_then(|member| member.wanted.as_ref());
@@ -235,14 +244,15 @@ impl FairShares {
         share + ROUNDING >= fair
     }
 
-    /// How much of its fair share the framework uses or has earmarked. The lowest is served first.
+    /// The fraction of its fair share that the framework uses or has earmarked. The planner serves the framework with
+    /// the lowest fraction first.
     pub(super) fn rank(&self, framework: &FrameworkId, role: &Role) -> u128 {
         let (share, fair) =
             self.share_and_fair(framework, role, &Quantities::default(), |member| member.used.plus(&member.claimed));
         share * WHOLE / fair.max(1)
     }
 
-    /// The role of each framework, and its fair share of room without GPUs.
+    /// The role and the fair share of each framework. These shares ignore GPUs.
     pub(super) fn without_gpus(&self) -> impl Iterator<Item = (&Role, u128)> {
         self.members.iter().map(|((_, role), member)| (role, member.fair[0]))
     }
@@ -295,12 +305,13 @@ impl FairShares {
     }
 }
 
-/// Adds a leaf for the member's own work, and then one for its work for each user.
+/// Adds one leaf for the framework's own work, and then one leaf for each user that the framework works for.
 fn add_member(tree: &mut Division<'_>, role: usize, member: &Member, owners: &mut Vec<usize>, leaves: &mut Vec<usize>) {
     let own = (member.owner, member.own_wanted().map(|more| more.plus(&member.own_used())));
     let parts = member.parts.values().map(|part| (Some(part.owner), Some(part.used.plus(&part.wanted))));
     for (owner, wanted) in std::iter::once(own).chain(parts) {
-        // The owners were numbered in the same order, so a new one always has the next number.
+        // `members::owners` numbered the users in this same order, so a user without a branch always has
+        // the next number.
         if owner == Some(owners.len()) {
             owners.push(tree.add_branch(role, WEIGHT_DEFAULT_MILLI, None));
         }
@@ -324,7 +335,7 @@ fn add_roles<'a>(
             limit.map(|limit| dominant(&limit.iter().cloned().collect(), total).max(dominant(used, total)));
         let whole = tree.add_branch(parent, node.map_or(WEIGHT_DEFAULT_MILLI, |node| node.weight_milli), limit_share);
         if let Some(node) = node {
-            // The role keeps what it uses of its guarantee.
+            // The role's fair share is at least the part of its guarantee that it currently uses.
             tree.raise_minimum(whole, &used.minus(&used.minus(&node.guarantee)));
         }
         let frameworks = tree.add_branch(whole, WEIGHT_DEFAULT_MILLI, None);

@@ -1,4 +1,4 @@
-//! Divides an agent's free room among its earmarks.
+//! Divides an agent's free resources among the agent's earmarks, which save resources for waiting tasks.
 
 use super::{
     Planner,
@@ -14,8 +14,8 @@ use proto_types::{
 };
 
 impl Agent {
-    /// The amounts among these resources that any task of the role could use. A reservation belongs to particular tasks
-    /// if it has volumes, or if a scheduler has made it.
+    /// Returns the part of `resources` that any task of the role could use. This excludes a reservation that has
+    /// volumes or that a scheduler has made, because such a reservation is meant for particular tasks.
     pub(crate) fn keepable(&self, resources: &Resources, role: &Role) -> Resources {
         if !resources.has_reservations() {
             return resources.clone();
@@ -41,7 +41,8 @@ impl Planner {
         changes
     }
 
-    /// Gives the earmark its part of `room`, which is what the agent's earlier earmarks have left.
+    /// Lets the earmark take what it needs from `room`. `room` has the resources that the agent's earlier
+    /// earmarks have left.
     pub(super) fn fill(&mut self, cluster: Cluster<'_>, id: EarmarkId, room: &mut Resources) -> Vec<ClusterChange> {
         let mut changes = Vec::new();
         self.earmarks[id].offer.take_if(|offer| cluster.offers.get(&offer.id).is_none());
@@ -62,7 +63,7 @@ impl Planner {
         let kept = take(&allowed, &wanted);
         let lacks_room = !wanted.minus(&kept.quantities()).is_empty();
         if id.priority == Priority::Place && lacks_room {
-            // A place must not collect the room of other tasks.
+            // A place saves only the resources of one ended task, so it must not wait for the resources of other tasks.
             self.remove_earmark(id, &mut changes);
             return changes;
         }
@@ -81,8 +82,9 @@ impl Planner {
         changes
     }
 
-    /// The room that the guarantees of other frameworks have collected on the agent. A replacement fills first, but
-    /// must leave this room, because tasks may have been killed for it.
+    /// Returns the resources that earmarks on the agent have collected for other frameworks' guarantees.
+    /// The earmark `replacement` gets resources first, but must leave these alone, because the master may
+    /// have killed tasks to free them.
     fn kept_for_other_guarantees(&self, cluster: Cluster<'_>, replacement: &Earmark) -> Quantities {
         let mut kept = Quantities::default();
         for (id, earmark) in self.earmarks.on(&replacement.agent) {
@@ -94,7 +96,8 @@ impl Planner {
         kept
     }
 
-    /// Records how full an earmark is. It is ready when its whole gang is full.
+    /// Records how full an earmark is. A full earmark becomes ready, but an earmark of a gang first waits until all of
+    /// the gang's earmarks are full.
     fn set_state(&mut self, id: EarmarkId, state: State, now: Monotonic) {
         let earmark = &mut self.earmarks[id];
         if earmark.state.min(State::Full) == state {
@@ -103,7 +106,8 @@ impl Planner {
         let before = std::mem::replace(&mut earmark.state, state);
         let list = self.lists.get_mut(&earmark.framework);
         let Some(waiting) = list.and_then(|list| list.waiting.get_mut(earmark.purpose.demand()?)) else {
-            // A place has no demand, and so no gang to wait for.
+            // This earmark is a place, which saves an ended task's resources. It has no demand, so it waits for no
+            // other earmarks.
             earmark.state = if state == State::Full { State::Ready } else { state };
             return;
         };
@@ -123,7 +127,7 @@ impl Planner {
     }
 }
 
-/// The part of the resources that limits and guarantees let the earmark have.
+/// Returns the part of `usable` that the earmark may take without violating a limit or a guarantee.
 fn within_bounds(
     cluster: Cluster<'_>,
     priority: Priority,
@@ -137,7 +141,7 @@ fn within_bounds(
     }
     let headroom = cluster.room(role);
     let held = earmark.kept.unreserved();
-    // The earmark may ignore the guarantees of other roles only for resources that its own guarantee names.
+    // The earmark may ignore other roles' guarantees only for the kinds of resources that its own role is guaranteed.
     let is_guaranteed = |name: &ResourceName| {
         let mut nodes = ancestors(role).filter_map(|above| cluster.roles.get(&above));
         priority == Priority::Guarantee && nodes.any(|node| node.guarantee.get(name) > Scalar::ZERO)
@@ -161,7 +165,7 @@ fn within_bounds(
     usable.shrunk_to(&bounds.into_iter().collect())
 }
 
-/// Takes up to these amounts from the resources, the reserved ones first.
+/// Takes up to the amounts `wanted` from `resources`. Reserved resources are taken first.
 fn take(resources: &Resources, wanted: &Quantities) -> Resources {
     let reserved = resources.iter().filter(|resource| resource.kind.reservation.is_some());
     let unreserved = resources.iter().filter(|resource| resource.kind.reservation.is_none());

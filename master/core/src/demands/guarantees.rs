@@ -1,5 +1,5 @@
-//! Keeps each unused guarantee on as few agents as possible. The allocator only leaves its sum free, which could
-//! otherwise end up as leftovers that no task can use.
+//! Keeps the unused part of each guarantee free on as few agents as possible. The allocator only keeps the total amount
+//! free. Without this module, that amount could be spread over many agents in pieces too small for any task.
 
 use super::{Planner, change::ClusterChange, placement::wastes_gpus, timing::USE_WITHIN};
 use crate::{agents::Agent, roles::ancestors, state::cluster::Cluster};
@@ -9,38 +9,41 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-/// Placing a guarantee looks at all agents, and this bounds these steps. For further guarantees, only the sum stays
-/// free.
+/// Limits the number of guarantees times the number of agents, because choosing agents for one guarantee visits every
+/// agent. Guarantees beyond this limit get no particular agents, and only their total amount stays free.
 const STEPS_MAX: usize = 50_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Guarantees {
-    /// What is placed for each role.
+    /// The resources that particular agents keep free for each role.
     placed: BTreeMap<Role, Quantities>,
-    /// What the last attempt had to place for each role.
+    /// The resources for which the last attempt had to find agents, by role.
     tried: BTreeMap<Role, Quantities>,
-    /// What the cluster had free at the last attempt.
+    /// The cluster's free resources at the time of the last attempt.
     free_when_tried: Quantities,
-    /// The agents that keep parts.
+    /// The agents that keep resources free for a guarantee.
     agents: BTreeSet<AgentId>,
     next_rotation: Monotonic,
-    /// Whether a role or an agent has changed. The next round must not wait for a pass then.
+    /// Whether a role or an agent has changed. If so, the next allocation round chooses the agents again, without
+    /// waiting for the planner's next pass.
     is_outdated: bool,
-    /// The position of the agent that is preferred among equals.
+    /// The position in the table of agents at which the search begins. Among equally good agents, the first
+    /// one found wins.
     first: usize,
 }
 
-/// The part of a role's unused guarantee that one agent keeps.
+/// The resources that one agent keeps free for a role's unused guarantee.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct GuaranteePart {
     pub(crate) role: Role,
     pub(crate) amounts: Quantities,
-    /// What the role has on offer on this agent. This much of the part is not among the free resources.
+    /// The resources of this agent that are on offer to the role. They count towards `amounts`, so the agent keeps that
+    /// much less free.
     offered: Quantities,
 }
 
-/// Applies `change` to the part of the offer's role, or of the nearest role above it. A role sorts after its parent, so
-/// that is the last part that matches.
+/// Applies `change` to the entry in `parts` for the offer's role, or else for the nearest role above that role. A role
+/// sorts after its parent, so the right entry is the last one that matches.
 pub(crate) fn count_offer(parts: &mut [GuaranteePart], offer: &Offer, change: fn(&mut Quantities, &Resources)) {
     if let Some(part) = parts.iter_mut().rfind(|part| offer.role.is_within(&part.role)) {
         change(&mut part.offered, &offer.resources);
@@ -50,7 +53,7 @@ pub(crate) fn count_offer(parts: &mut [GuaranteePart], offer: &Offer, change: fn
 type PartsByAgent = BTreeMap<AgentId, Vec<GuaranteePart>>;
 
 impl Agent {
-    /// The parts of guarantees that the role may not use.
+    /// The resources that this agent keeps free for guarantees and that `role` may not use.
     fn parts_of_others(&self, role: &Role) -> impl Iterator<Item = &GuaranteePart> {
         self.guarantees.iter().filter(|part| !role.is_within(&part.role))
     }
@@ -59,7 +62,7 @@ impl Agent {
         self.parts_of_others(role).fold(Quantities::default(), |sum, part| sum.plus(&part.amounts))
     }
 
-    /// What the role may have of these free resources.
+    /// Returns `free` without the resources that this agent keeps free for other roles' guarantees.
     pub(crate) fn without_guarantees(&self, free: Resources, role: &Role) -> Resources {
         if self.guarantees.is_empty() {
             return free;
@@ -72,8 +75,8 @@ impl Agent {
     }
 }
 
-/// The agent's free room that the role must leave alone, because the other agents have too little for the guarantees
-/// that are not lent.
+/// Returns the free resources of this agent that the role must leave unused. Some guarantees may not be lent to the
+/// role, and this agent must cover the part of them that the other agents cannot cover.
 pub(super) fn unlent_on(cluster: Cluster<'_>, agent: &Agent, role: &Role) -> Quantities {
     let unlent = cluster.roles.unlent_to(role);
     if unlent.is_empty() {
@@ -107,8 +110,8 @@ impl Planner {
             return Vec::new();
         }
         if is_rotation_due {
-            // Guarantees rotate among equally good agents, because a waiting task may only be able to run on their
-            // present one.
+            // Guarantees rotate among equally good agents, because a waiting task may only be able to run on an agent
+            // that is currently kept free for a guarantee.
             state.first = state.first.wrapping_add(state.agents.len());
             state.next_rotation = now + USE_WITHIN;
         }
@@ -125,16 +128,17 @@ impl Planner {
         parts.into_iter().filter_map(|(agent, parts)| change_parts(cluster, agent, parts)).collect()
     }
 
-    /// A role may have become reclaimable, and can then use the room of guarantees.
+    /// Asks the allocator to try again on the agents that are kept free for guarantees. A role may have become
+    /// reclaimable, and a reclaimable role may use those resources.
     pub(crate) fn offer_guarantees_again(&self) -> Vec<ClusterChange> {
         self.guarantees.agents.iter().cloned().map(ClusterChange::OfferAgain).collect()
     }
 }
 
-/// Returns `None` if the agent already has these parts, or has gone.
+/// Returns the change that gives the agent these `parts`. Returns `None` if the agent already has them, or is gone.
 fn change_parts(cluster: Cluster<'_>, id: AgentId, mut parts: Vec<GuaranteePart>) -> Option<ClusterChange> {
     let agent = cluster.agents.get(&id)?;
-    // An offer counts for only one of the parts, even if its role is within several.
+    // An offer counts towards only one guarantee, even if several roles above the offer's role have guarantees.
     for part in &mut parts {
         part.offered = Quantities::default();
     }
@@ -144,8 +148,8 @@ fn change_parts(cluster: Cluster<'_>, id: AgentId, mut parts: Vec<GuaranteePart>
     (agent.guarantees != parts).then_some(ClusterChange::PlaceGuarantees { agent: id, parts })
 }
 
-/// The unused part of each guarantee that needs a place. Offers are brief, so they count as unused. The part that
-/// reclaimable roles have borrowed is left out.
+/// Returns the unused part of each guarantee, for which the planner must choose agents. Offered resources count as
+/// unused, because offers are brief. Resources that reclaimable roles have borrowed are left out.
 fn unused_guarantees(cluster: Cluster<'_>) -> BTreeMap<Role, Quantities> {
     let agents = cluster.agents.iter().len();
     let mut guarantees = BTreeMap::new();
@@ -183,7 +187,8 @@ fn has_room_for_parts(cluster: Cluster<'_>, id: &AgentId) -> bool {
     })
 }
 
-/// Adds the role's parts, and returns their sum. The agents that cover most of the guarantee come first.
+/// Chooses agents for the role's unused guarantee, adds them to `parts`, and returns the total that they cover. Prefers
+/// the agents that can cover the largest part of the guarantee.
 fn place_guarantee(
     cluster: Cluster<'_>,
     first: usize,

@@ -1,16 +1,16 @@
-//! Finds the frameworks whose tasks are in a demand's way.
+//! Finds the frameworks whose tasks use the resources that a demand waits for. These frameworks are called holders.
 
 use super::{Planner, earmark::State, pending::PendingDemand, placement::need_on};
 use crate::{agents::Agent, state::cluster::Cluster};
 use proto_types::{AgentId, FrameworkId, ResourceName, Role, Scalar, demand::Demand};
 use std::{cmp::Reverse, collections::BTreeMap};
 
-/// The search for the holders of a demand's room looks at no more than this many agents.
+/// The search for the frameworks whose tasks block a demand looks at no more than this many agents.
 pub(crate) const AGENTS_MAX: usize = 16;
-/// The search for the oldest task in a demand's way looks at no more than this many agents.
+/// The search for the oldest task that blocks a demand looks at no more than this many agents.
 const AGENTS_OF_OLDEST_MAX: usize = 64;
 
-/// Whether the demand admits the agent, and one of its tasks would fit there if nothing else ran.
+/// Whether the demand accepts the agent, and one of the demand's tasks would fit there if nothing else ran.
 pub(crate) fn suits(
     cluster: Cluster<'_>,
     framework: &FrameworkId,
@@ -23,7 +23,7 @@ pub(crate) fn suits(
         && need_on(demand, id, agent).fits_in(&cluster.usable_on(agent, &agent.total, framework, role).quantities())
 }
 
-/// The agents that suit the demand, and that its framework may use now.
+/// The agents that suit the demand, and that the demand's framework may use now.
 pub(crate) fn agents_for<'a>(
     cluster: Cluster<'a>,
     framework: &'a FrameworkId,
@@ -34,7 +34,8 @@ pub(crate) fn agents_for<'a>(
     })
 }
 
-/// The frameworks with tasks on these agents, each with its role. The one with the most CPUs comes first.
+/// The frameworks that have tasks on `agents`, each paired with the role of those tasks. The pair that uses the most
+/// CPUs comes first.
 pub(crate) fn holders_on<'a>(
     cluster: Cluster<'a>,
     agents: impl Iterator<Item = &'a Agent>,
@@ -49,8 +50,8 @@ pub(crate) fn holders_on<'a>(
 }
 
 impl Planner {
-    /// The holders on the agents of the demand's unfilled earmarks. For a demand without earmarks, these are the
-    /// holders on the suitable agents that lack room for it.
+    /// The frameworks with tasks on the agents where the demand's earmarks still lack resources. If the demand has no
+    /// earmarks, this looks instead at the agents that suit the demand but are too full for it.
     pub(crate) fn holders_of<'a>(
         &self,
         cluster: Cluster<'a>,

@@ -1,4 +1,5 @@
-//! Ends earmarks that their scheduler does not use. There is one deadline for that, and the penalty is a pause.
+//! Ends earmarks whose saved resources the scheduler does not use. The scheduler has one deadline to use the resources.
+//! If it misses the deadline, its demand gets no new earmark for a while.
 
 use super::{
     Planner,
@@ -10,12 +11,13 @@ use super::{
 use crate::state::cluster::Cluster;
 use proto_types::{FrameworkId, time::Monotonic};
 
-/// If tasks were killed for unused room, it counts as this many refusals. The second pause is then already the longest.
+/// If a scheduler leaves resources unused for which the master has killed tasks, that counts as this many refusals. So
+/// the demand's second pause already has the maximum length.
 const WEIGHT_OF_KILLS: u32 = 6;
 
 impl Planner {
-    /// The earmarks that wait for their scheduler to launch a task, or to stop a replaced one. The first earmark of a
-    /// gang stands for all of them.
+    /// The earmarks that wait for a scheduler to launch a task, or to stop a task that it replaces. For a gang, the
+    /// list has only the first earmark, which represents the whole gang.
     pub(super) fn earmarks_with_deadlines(&self) -> Vec<EarmarkId> {
         let mut ids = Vec::new();
         for (id, earmark) in self.earmarks.iter() {
@@ -29,7 +31,8 @@ impl Planner {
         ids
     }
 
-    /// Ends the earmark and its group if its deadline has passed.
+    /// Ends the earmark if its deadline has passed. If the earmark belongs to a gang, the gang's other
+    /// earmarks end too.
     pub(super) fn lapse(&mut self, cluster: Cluster<'_>, id: EarmarkId) -> Vec<ClusterChange> {
         let now = cluster.now.monotonic;
         let group = self.group_of(id);
@@ -46,7 +49,8 @@ impl Planner {
             self.waste_earmark(id, now, &mut changes);
             changes.extend(expiries);
         } else if self.is_declined_gang(&group, now) {
-            // The gang's offers may have lacked ports that were on offer to others, so it gets them again.
+            // The scheduler may have declined because the ports that it needs were on offer to other frameworks. So the
+            // master offers the gang's resources again.
             for member in group {
                 self.earmarks[member].state = State::Ready;
             }
@@ -62,8 +66,8 @@ impl Planner {
         }
     }
 
-    /// Whether the scheduler is away or has just come back. If tasks were stopped for the earmark, a scheduler that has
-    /// not answered its offer counts as away too.
+    /// Whether the earmark's scheduler is disconnected or has just reconnected. If tasks were stopped for the earmark,
+    /// this is also true while the scheduler has not answered the offer of the earmark's resources.
     fn awaits_scheduler(&self, earmark: &Earmark, now: Monotonic) -> bool {
         let list = &self.lists[&earmark.framework];
         let is_silent = earmark.offer.is_some() && (earmark.has_killed || !earmark.inherited.is_empty());
@@ -78,7 +82,8 @@ impl Planner {
             && self.earmarks.in_group(group).all(is_declined)
     }
 
-    /// Pauses the group's demand. From the second time on, others get the room for at least as long as the demand had it.
+    /// Pauses the demand of these earmarks, so that it gets no new earmarks for a while. From the second pause on, the
+    /// pause lasts at least as long as the demand has held the resources.
     fn pause_demand(&mut self, group: &[EarmarkId], now: Monotonic) {
         let first = &self.earmarks[group[0]];
         let list = self.lists.get_mut(&first.framework);
@@ -87,7 +92,7 @@ impl Planner {
             return;
         };
         waiting.avoided.extend(self.earmarks.in_group(group).map(|earmark| earmark.agent.clone()));
-        // Further earmarks that lapse during the pause do not prolong it.
+        // If more of the demand's earmarks expire during the pause, the pause does not get longer.
         if waiting.obstacle == Some(Obstacle::Unused) {
             return;
         }
@@ -101,10 +106,12 @@ impl Planner {
         waiting.refusals += if first.has_killed { WEIGHT_OF_KILLS } else { 1 };
     }
 
-    /// Removes an earmark that its framework has not used. If the framework has launched nothing meanwhile, all its
-    /// demands pause briefly. So neither new ids nor further demands keep others from launching.
+    /// Removes an earmark that its framework has not used. If the framework has launched nothing since the earmark was
+    /// made, all of the framework's demands pause briefly. So a framework cannot block others by changing a demand's id
+    /// or by adding demands.
     pub(super) fn waste_earmark(&mut self, id: EarmarkId, now: Monotonic, changes: &mut Vec<ClusterChange>) {
-        // The other earmarks of a gang have ended with its first one.
+        // The earmark may already be gone, because removing a gang's first earmark removes the gang's other
+        // earmarks too.
         if self.earmarks.get(id).is_none() {
             return;
         }

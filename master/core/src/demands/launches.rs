@@ -1,4 +1,4 @@
-//! Moves kept room into offers, and ends the earmarks that launches have used.
+//! Moves the resources that earmarks have saved into offers, and ends an earmark when a launch has used it.
 
 use super::{
     Planner,
@@ -14,10 +14,10 @@ use proto_types::{
 };
 use std::collections::BTreeSet;
 
-/// The earmarks whose room goes into an offer.
+/// The earmarks whose saved resources go into one offer.
 pub(crate) struct KeptParts {
     pub(crate) earmarks: Vec<EarmarkId>,
-    /// If the room is lent for backfill, the tasks must have ended by then.
+    /// If the offer lends the resources to other tasks (backfill), those tasks must end by this time.
     pub(crate) until: Option<Wall>,
 }
 
@@ -26,7 +26,7 @@ impl Planner {
         !self.to_offer.is_empty()
     }
 
-    /// The agents whose kept room the allocator should try to offer now.
+    /// Removes and returns the agents whose earmarked resources the allocator should try to offer now.
     pub(crate) fn take_agents_to_offer(&mut self) -> BTreeSet<AgentId> {
         std::mem::take(&mut self.to_offer)
     }
@@ -35,7 +35,8 @@ impl Planner {
         self.to_offer.insert(agent.clone());
     }
 
-    /// The framework takes offers again, so the next round looks at its kept room.
+    /// Makes the next allocation round try to offer the resources that are saved for this framework. The master calls
+    /// this when the framework takes offers again.
     pub(crate) fn offer_room_of(&mut self, framework: &FrameworkId) {
         for id in self.earmarks_of(framework) {
             let earmark = &self.earmarks[id];
@@ -45,7 +46,7 @@ impl Planner {
         }
     }
 
-    /// Moves kept room into an offer of these resources.
+    /// Moves the resources that the earmarks in `parts` have saved into a new offer. `resources` is the whole offer.
     pub(crate) fn hand_out(
         &mut self,
         cluster: Cluster<'_>,
@@ -77,7 +78,8 @@ impl Planner {
         changes
     }
 
-    /// The framework has launched or reserved something, so it has a reason to withdraw a demand.
+    /// Records that the framework has launched a task or reserved resources. The framework then has a good reason to
+    /// withdraw a demand, and is not paused for doing so.
     pub(crate) fn note_use_of_room(&mut self, framework: &FrameworkId, now: Monotonic) {
         if let Some(list) = self.lists.get_mut(framework) {
             list.last_launch = Some(now);
@@ -95,14 +97,16 @@ impl Planner {
             self.note_start_of(framework, task, now);
         }
         for id in self.used_earmarks(step) {
-            // The other earmarks of a gang have ended with its first one.
+            // The earmark may already be gone, because removing a gang's first earmark removes the gang's
+            // other earmarks too.
             let Some(earmark) = self.earmarks.get(id) else { continue };
             let purpose = earmark.purpose.clone();
             self.begin_turn(id, now);
             self.remove_earmark(id, &mut changes);
             if let Some(waiting) = purpose.demand().and_then(|demand| self.demand_mut(framework, demand)) {
                 waiting.note_start(now, launched);
-                // The new wait gives the scheduler time to lower the count.
+                // Restarting the demand's wait gives the scheduler time to lower the demand's count before
+                // the next earmark.
                 waiting.since = now;
                 waiting.refusals = 0;
                 waiting.avoided.clear();
@@ -112,8 +116,8 @@ impl Planner {
         changes
     }
 
-    /// Records that a task of the demand has started. The demand's count does not show that, because a queue can refill
-    /// at once.
+    /// Records the start of a task in the demand that the task belongs to. The demand's count may not drop when a task
+    /// starts, because new tasks can join the scheduler's queue at once.
     fn note_start_of(&mut self, framework: &FrameworkId, task: &TaskInfo, now: Monotonic) {
         let Some(list) = self.lists.get_mut(framework) else { return };
         let served = match &task.options.demand_id {
@@ -125,8 +129,9 @@ impl Planner {
         }
     }
 
-    /// A task uses an earmark of the demand that it names. Otherwise, an earmark counts as used if a task has its size,
-    /// or if its room is gone.
+    /// Returns the earmarks that the step's launches use. A task that names a demand uses an earmark of
+    /// that demand. Otherwise, an earmark counts as used if a task has the earmark's size, or if the tasks
+    /// have taken the earmark's resources.
     fn used_earmarks(&self, step: &Step) -> Vec<EarmarkId> {
         let is_in_step = |offer: &KeptOffer| offer.is_ready && step.offers.contains(&offer.id);
         let mut offered: Vec<_> = self
@@ -140,8 +145,8 @@ impl Planner {
         }
         let mut left = step.left.quantities();
         if need_of(offered.iter().map(|(_, earmark)| *earmark)).fits_in(&left) {
-            // All kept room still fits, so the tasks may have used only the offer's free resources. The places stay,
-            // because one that is no longer needed soon ends by itself.
+            // The unused rest of the offer still covers all earmarks, so the tasks may have used no saved resources.
+            // Earmarks for ended tasks (places) therefore stay. A place that is no longer needed soon expires anyway.
             offered.retain(|(id, _)| id.priority != Priority::Place);
         }
         let mut are_all_named = true;
@@ -149,8 +154,8 @@ impl Planner {
             let counted = if launch.group { 1 } else { launch.tasks.len() };
             for task in launch.tasks.iter().take(counted).filter(|task| task.successor_of().is_none()) {
                 let served = offered.iter().position(|(_, earmark)| serves(earmark, task));
-                // A task that names a demand without an earmark may have taken kept room. That earmark must end too, or
-                // it would collect room for ever.
+                // A task can name a demand that has no earmark, and still take the resources of another demand's
+                // earmark. The other demand's earmark must then end too, or it would collect resources for ever.
                 are_all_named &= task.options.demand_id.is_some() && served.is_some();
                 if let Some(index) = served {
                     used.push(offered.remove(index).0);

@@ -1,4 +1,5 @@
-//! Sums up what each framework and each user has and wants in each role, for the division of the cluster.
+//! Sums the resources that each framework and each user has and wants in each role. The fair shares are
+//! computed from these sums.
 
 use super::{Planner, pending::PendingDemand};
 use crate::{
@@ -14,20 +15,21 @@ pub(super) type Members = BTreeMap<(FrameworkId, Role), Member>;
 #[derive(Debug, Default)]
 pub(super) struct Member {
     pub(super) slot: Slot,
-    /// What its tasks use. Offers and kept room do not count.
+    /// The resources that the framework's tasks use. Offered and earmarked resources do not count.
     pub(super) used: Quantities,
-    /// What its earmarks need.
+    /// The resources that the framework's earmarks need.
     pub(super) claimed: Quantities,
-    /// What it wants beyond that use. A scheduler without demands has `None`, because it may want everything.
+    /// The resources that the framework wants in addition to `used`. This is `None` if the scheduler sets no demands,
+    /// because such a scheduler may want everything.
     pub(super) wanted: Option<Quantities>,
     pub(super) fair: ByScope<u128>,
     /// If the framework belongs to a user, this is that user's index among the owners.
     pub(super) owner: Option<usize>,
-    /// If the framework is a service, this is its work for each user.
+    /// If the framework is a service, this has the work that the service does for each user.
     pub(super) parts: BTreeMap<String, Part>,
 }
 
-/// A service's work for one user.
+/// The resources that a service uses and wants on behalf of one user.
 #[derive(Debug, Default)]
 pub(super) struct Part {
     pub(super) owner: usize,
@@ -39,27 +41,28 @@ pub(super) struct Part {
 /// A user in one role.
 #[derive(Debug, Default)]
 pub(super) struct Owner {
-    /// What the user's tasks use and the user's earmarks need.
+    /// The resources that the user's tasks use, plus the resources that the user's earmarks need.
     pub(super) taken: Quantities,
-    /// The user's fair share, plus the excess of the user's pools, which they would release to the user's other
-    /// frameworks.
+    /// The largest share that the user may take. This is the user's fair share, plus whatever the user's
+    /// pools hold above their own fair shares. A pool ends tasks on request, so it would release that
+    /// excess to the user's other frameworks.
     pub(super) allowed: ByScope<u128>,
-    /// Whether another user or framework in the role waits for room.
+    /// Whether another user or framework in the role waits for resources.
     pub(super) has_rival: bool,
 }
 
 impl Member {
-    /// The user for whom the demand counts.
+    /// The index of the user whose share the demand counts against.
     pub(super) fn owner_of(&self, waiting: &PendingDemand) -> Option<usize> {
         self.owner.or_else(|| Some(self.parts.get(waiting.demand.owner.as_ref()?)?.owner))
     }
 
-    /// What it wants beyond its work for users.
+    /// The resources that the framework wants for itself, without those that it wants on behalf of users.
     pub(super) fn own_wanted(&self) -> Option<Quantities> {
         Some(self.parts.values().fold(self.wanted.clone()?, |rest, part| rest.minus(&part.wanted)))
     }
 
-    /// What it uses beyond its work for users.
+    /// The resources that the framework uses for itself, without those that it uses on behalf of users.
     pub(super) fn own_used(&self) -> Quantities {
         self.parts.values().fold(self.used.clone(), |rest, part| rest.minus(&part.used))
     }
@@ -95,8 +98,9 @@ impl Planner {
         members
     }
 
-    /// Splits the work of each service by user, in the roles in which users have frameworks too. A service without
-    /// demands is not split, because the master cannot know for whom it waits.
+    /// Splits the resources of each service by the user that the service works for. This happens only in roles where
+    /// users also have their own frameworks. A service that sets no demands is not split, because the master cannot
+    /// know which users have waiting work.
     fn split_services(&self, cluster: Cluster<'_>, members: &mut Members, capacity: &Quantities) {
         let of_users = members.iter().filter(|(_, member)| cluster.roles.owner_at(member.slot).is_some());
         let roles: BTreeSet<Role> = of_users.map(|((_, role), _)| role.clone()).collect();
@@ -120,7 +124,7 @@ impl Planner {
     }
 }
 
-/// A demand wants nothing while more room would not help it.
+/// Returns the resources that the demand wants. Returns nothing while more resources would not help the demand start.
 fn wanted_by(
     cluster: Cluster<'_>,
     framework: &FrameworkId,
@@ -137,11 +141,11 @@ fn wanted_by(
     if demand.whole_agents { capacity.clone() } else { demand.resources.times(demand.count) }
 }
 
-/// Numbers the users of all roles in the order of the members, and sums up what they have.
+/// Gives each user in each role an index, in the order of `members`, and sums the resources that each user has.
 pub(super) fn owners(cluster: Cluster<'_>, members: &mut Members) -> Vec<Owner> {
     let mut owners = Vec::<Owner>::new();
     let mut numbers = BTreeMap::new();
-    // These users wait in each role. `None` stands for all frameworks that do not belong to a user.
+    // The users that wait for resources in each role. `None` stands for all frameworks that do not belong to a user.
     let mut waiting = BTreeMap::<&Role, BTreeSet<Option<usize>>>::new();
     let mut add_to_owner = |key, used: &Quantities, claimed: &Quantities| {
         let number = *numbers.entry(key).or_insert(owners.len());

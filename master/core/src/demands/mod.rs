@@ -1,4 +1,5 @@
-//! The planner knows what frameworks wait for, and decides which room the master keeps for them.
+//! The planner knows which tasks the frameworks are waiting to launch, and decides which resources the
+//! master saves for those tasks.
 //!
 //! The planner can only read the cluster. Each of its stages returns [changes](change::ClusterChange), which the
 //! [`adapter`] applies. `docs/internals/planner.md` defines the words of this module, and explains the stages.
@@ -54,32 +55,34 @@ use std::{
 pub(crate) struct Planner {
     lists: BTreeMap<FrameworkId, DemandList>,
     earmarks: Earmarks,
-    /// The agents whose kept room the next round of allocation may be able to offer.
+    /// The agents with earmarked resources that the next allocation round may be able to offer.
     to_offer: BTreeSet<AgentId>,
-    /// The demands that may borrow room which is kept for others, as of the last pass.
+    /// The demands that may borrow resources which are saved for other demands. Each pass updates this list.
     backfill: Vec<(FrameworkId, String)>,
-    /// The tasks that are asked to end, each with the time of its kill if it has one.
+    /// The tasks that the master has asked their schedulers to end. If the master will kill a task that does not end,
+    /// the value is the time of the kill.
     victims: BTreeMap<TaskKey, Option<Monotonic>>,
-    /// The tasks that the master has told to stop for a guarantee, with the end of their grace time.
+    /// The tasks that the master is killing to meet a guarantee. The value is the end of the task's grace period.
     reclaimed: BTreeMap<TaskKey, Monotonic>,
-    /// The executors that have been told to end for a guarantee.
+    /// The executors that the master has told to shut down in order to meet a guarantee.
     reclaimed_executors: BTreeSet<victims::ExecutorKey>,
     guarantees: guarantees::Guarantees,
     undeclared: BTreeMap<(FrameworkId, Role), undeclared::Undeclared>,
     /// The frameworks that have lost an offer because they did not answer it.
     slow_schedulers: BTreeMap<FrameworkId, unanswered::Slowness>,
     turn: Option<turns::Turn>,
-    /// The reserved agents whose period has not begun, each with its start.
+    /// The agents that are reserved for a period that has not begun yet. The value is the start of the period.
     period_starts: BTreeMap<AgentId, Wall>,
-    /// The frameworks that have raised a time limit on a reserved agent. They may borrow no more of such agents.
+    /// The frameworks that have raised a task's time limit on an agent that another framework has reserved. They may no
+    /// longer borrow reserved agents.
     delaying_periods: BTreeSet<FrameworkId>,
-    /// When the next period begins or ends.
+    /// The next time at which a demand's reservation of whole agents (a period) begins or ends.
     next_period_change: Option<Wall>,
-    /// After a change of a role, the next pass tries all demands again.
+    /// Whether a role's settings have changed since the last pass. If so, the next pass tries all demands again.
     have_roles_changed: bool,
     next_pass: Monotonic,
     next_wait_check: Monotonic,
-    /// The frameworks for which the last check has shown a wait.
+    /// The frameworks for which `show_waits` published a wait the last time that it ran.
     with_waits: BTreeSet<FrameworkId>,
     /// How many tasks this master has launched.
     launched: u64,
@@ -107,7 +110,7 @@ impl Planner {
         self.lists.iter().flat_map(|(id, list)| list.waiting.values().map(move |waiting| (id, waiting)))
     }
 
-    /// The demand that the earmark is for. A place has none.
+    /// The demand that the earmark is for. An earmark that saves an ended task's resources (a place) has no demand.
     pub(crate) fn demand_of(&self, earmark: &Earmark) -> Option<&PendingDemand> {
         self.demand(&earmark.framework, earmark.purpose.demand()?)
     }
@@ -120,7 +123,7 @@ impl Planner {
         self.lists.get(framework).is_some_and(|list| list.releases_tasks)
     }
 
-    /// The frameworks that release tasks on request.
+    /// The frameworks that end tasks when the master asks them to.
     fn pools(&self) -> impl Iterator<Item = &FrameworkId> {
         self.lists.iter().filter(|(_, list)| list.releases_tasks).map(|(id, _)| id)
     }

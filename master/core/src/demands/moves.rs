@@ -1,6 +1,8 @@
-//! Moves kept room to agents whose tasks end much sooner, and gives it up behind tasks that may never end.
+//! Moves earmarks to agents whose tasks will end much sooner. Also removes an earmark that waits for tasks
+//! which may never end.
 //!
-//! Only waits are compared with each other, so the rules are the same for tasks of seconds and of hours.
+//! The rules only compare one wait with another, so they work equally for tasks that take seconds and tasks
+//! that take hours.
 
 use super::{
     Planner,
@@ -20,19 +22,21 @@ use std::{
     time::Duration,
 };
 
-/// An estimate is rough and a move loses what was collected, so other agents have to be this many times better.
+/// An earmark moves only if the wait on other agents is this many times shorter. Estimates are rough, and a moved
+/// earmark loses the resources that it has collected.
 const GAIN_MIN: u32 = 3;
-/// A pass compares no more demands after it has looked at this many agents and tasks for them.
+/// A pass stops looking for better agents for earmarks after this many steps. Each visited agent or task is one step.
 pub(super) const STEPS_MAX: usize = 500;
 
-/// The present wait of a group of earmarks, which other agents have to beat.
+/// How long a group of earmarks has to wait on its present agents. The group moves only to agents with a shorter wait.
 pub(super) struct Comparison<'a> {
     pub(super) group: &'a [EarmarkId],
     present: Wait,
-    /// No estimate for other agents counts as shorter than this. It grows with each move, so that new tasks cannot
-    /// attract a demand for ever.
+    /// An estimated wait on other agents always counts as at least this long. The value grows with each move, so that
+    /// newly started tasks cannot make a demand move for ever.
     estimate_min: Duration,
-    /// Whether users may have seen a latest start. If so, the start may only become earlier.
+    /// Whether the master may already have shown users a latest start time for the demand. If so, a move
+    /// must not delay that time.
     is_promised: bool,
 }
 
@@ -48,7 +52,8 @@ impl Comparison<'_> {
 }
 
 impl Planner {
-    /// The demands that still collect room and are due for a comparison, the most overdue first.
+    /// The demands whose earmarks still lack resources and that are due for a search for better agents. The most
+    /// overdue demand comes first.
     pub(super) fn demands_to_compare(&self, now: Monotonic) -> Vec<(FrameworkId, String)> {
         let mut due = BinaryHeap::new();
         for (framework, waiting) in self.demands() {
@@ -61,7 +66,8 @@ impl Planner {
         first.map(|Reverse((_, framework, id))| (framework.clone(), id.clone())).collect()
     }
 
-    /// Compares the agents of one demand's earmarks with others. It stops once the pass has reached `steps_max`.
+    /// Moves the earmarks of one demand to better agents, if there are any. Stops when `pass.steps` reaches
+    /// `steps_max`.
     pub(super) fn move_earmarks(
         &mut self,
         cluster: Cluster<'_>,
@@ -99,12 +105,13 @@ impl Planner {
                 may_move = pass.steps < steps_max;
                 continue;
             }
-            // The later groups wait less, so they would not find better agents either.
+            // The remaining groups have shorter waits than this group, so they would not find better agents either.
             may_move = false;
             if is_expired || is_away || present.time == Duration::MAX {
                 self.remove_earmark(group[0], &mut changes);
-                // An expired demand pauses, or it would keep the same room idle again. Behind an old task, it needs no
-                // pause, because the search avoids such tasks.
+                // A demand whose earmark has expired must pause, or it would keep the same resources idle
+                // again. No pause is needed if the earmark waited for a task that may never end, because
+                // the next search avoids such tasks.
                 is_paused |= is_expired && present.time < Duration::MAX;
             }
         }
@@ -120,7 +127,7 @@ impl Planner {
         changes
     }
 
-    /// The groups of earmarks that may move, each with its wait.
+    /// Returns the demand's groups of earmarks that may move, and how long each group has to wait.
     fn longest_waits_first(
         &self,
         cluster: Cluster<'_>,
@@ -149,7 +156,8 @@ impl Planner {
         }
     }
 
-    /// Whether the demand keeps room while it waits for tasks, instead of for earlier earmarks.
+    /// Whether the demand keeps resources idle while it waits for running tasks to end. Waiting behind another earmark
+    /// does not count.
     fn is_idling(&self, waiting: &PendingDemand) -> bool {
         let waits_for_tasks = |id: &EarmarkId| {
             let earmark = &self.earmarks[*id];
@@ -159,7 +167,8 @@ impl Planner {
             && waiting.earmarks.iter().any(waits_for_tasks)
     }
 
-    /// Returns `None` if the search finds nothing, or only agents that the group already has.
+    /// Searches for agents on which the group would wait less. Returns `None` if the search finds no agents, or only
+    /// the group's present agents.
     fn better_agents(
         &self,
         cluster: Cluster<'_>,

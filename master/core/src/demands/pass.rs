@@ -1,4 +1,4 @@
-//! Has the state that the stages of one pass share, and the small stages that begin and end a pass.
+//! Defines the state that the stages of one planner pass share, and the small stages that begin and end a pass.
 
 use super::{
     Planner,
@@ -16,7 +16,8 @@ use proto_types::{AgentId, FrameworkId, resources::Quantities, time::Monotonic};
 #[derive(Default)]
 pub(super) struct Pass {
     pub(super) shares: FairShares,
-    /// The agents that searches have looked at. Their tasks are summed up only once in a pass.
+    /// The resources in use on each agent that a search has visited. This cache lets a pass sum each
+    /// agent's tasks only once.
     pub(super) occupancy: Map<AgentId, Occupancy>,
     /// The position in the table of agents at which the next search begins.
     pub(super) cursor: usize,
@@ -39,13 +40,13 @@ impl Planner {
         true
     }
 
-    /// The frameworks that have demands or places.
+    /// The frameworks that have demands, or for which the planner saves the resources of an ended task.
     pub(super) fn busy_frameworks(&self) -> Vec<FrameworkId> {
         let busy = self.lists.iter().filter(|(_, list)| !list.waiting.is_empty() || !list.places.is_empty());
         busy.map(|(id, _)| id.clone()).collect()
     }
 
-    /// Computes the fair shares for the later stages. If nobody waits, they are not needed.
+    /// Computes the fair shares for the later stages. Skips the computation if no framework waits for resources.
     pub(super) fn divide_shares(&self, cluster: Cluster<'_>, pass: &mut Pass) -> Vec<ClusterChange> {
         let is_contested = self.demands().next().is_some()
             || (self.has_pools() && self.undeclared.values().any(|undeclared| undeclared.may_wait));
@@ -56,7 +57,8 @@ impl Planner {
         vec![ClusterChange::WeighServices(std::mem::take(&mut pass.shares.weights))]
     }
 
-    /// Records what the searches have found out. Schedulers that choose agents themselves learn which ones are blocked.
+    /// Stores the results of this pass's searches. Also publishes which agents are blocked by tasks that may never end,
+    /// for schedulers that choose agents themselves.
     pub(super) fn finish_search(&mut self, cluster: Cluster<'_>, pass: &Pass) -> Vec<ClusterChange> {
         self.cursor = pass.cursor;
         self.withhold_parts(&pass.shares);
@@ -69,7 +71,9 @@ impl Planner {
         changes
     }
 
-    /// Offers of parts bypass the ranking, so a framework that launches other tasks only gets them within its share.
+    /// Decides which demands get no offers of their partly collected resources. Such offers bypass the
+    /// allocator's ranking. So a framework that keeps launching other tasks only gets such offers while it
+    /// stays within its fair share.
     fn withhold_parts(&mut self, shares: &FairShares) {
         for (framework, list) in &mut self.lists {
             for waiting in list.waiting.values_mut().filter(|waiting| waiting.demand.offer_parts) {
@@ -87,8 +91,8 @@ impl Planner {
         }
     }
 
-    /// Asks the master to fill and offer earmarks again, because filters, credit, limits and guarantees can change
-    /// while an agent stays the same.
+    /// Asks the master to fill the earmarks and offer their resources again. This is needed because filters, offer
+    /// credit, limits and guarantees can change without any change to an agent.
     pub(super) fn retry_earmarks(&mut self) -> Vec<ClusterChange> {
         let mut changes = Vec::new();
         for earmark in self.earmarks.values() {

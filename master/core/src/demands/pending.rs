@@ -1,4 +1,4 @@
-//! The demands of each framework, and how far each one has come.
+//! Stores the demands of each framework, and the progress of each demand.
 
 use super::{
     earmark::EarmarkId,
@@ -13,21 +13,22 @@ use std::collections::BTreeSet;
 pub(super) struct DemandList {
     /// The demands by id, the most important first.
     pub(super) waiting: Map<String, PendingDemand>,
-    /// The places that its ended tasks keep.
+    /// The earmarks that save the resources of the framework's ended tasks for their replacements.
     pub(super) places: BTreeSet<EarmarkId>,
     /// The version of the list. It is `None` until the scheduler has set demands in its present session.
     pub(super) version: Option<u64>,
     pub(super) releases_tasks: bool,
-    /// A new session has until then to say what it waits for.
+    /// After a new session begins, the scheduler must set its demands by this time.
     pub(super) declare_by: Monotonic,
     pub(super) last_launch: Option<Monotonic>,
     /// When a pass last found the scheduler connected.
     pub(super) seen: Monotonic,
-    /// A framework that has wasted kept room is paused. Until then, it gets no room for its fair share, no victims and
-    /// no larger replacements.
+    /// The planner pauses a framework that has left earmarked resources unused. Until this time, the framework gets no
+    /// earmarks for its fair share, and no tasks are killed for it. Its replacement tasks get no more resources than
+    /// the tasks that they replace.
     pub(super) paused_until: Monotonic,
-    /// Until then, the framework leaves a [turn](super::turns) to schedulers without demands, because it has had kept
-    /// room.
+    /// After an earmark of this framework has ended, the framework lets schedulers without demands go first (a
+    /// [turn](super::turns)). It does so until this time at the latest.
     pub(super) yields_until: Monotonic,
 }
 
@@ -36,44 +37,48 @@ pub(super) struct DemandList {
 pub(crate) struct PendingDemand {
     pub(crate) demand: Demand,
     pub(crate) role: Role,
-    /// When the demand was set, or a task last started in its kept room.
+    /// When the scheduler set the demand, or when a task last started with the demand's earmarked resources.
     pub(super) since: Monotonic,
-    /// When the demand was set, or any of its tasks last started.
+    /// When the scheduler set the demand, or when one of the demand's tasks last started.
     pub(super) progressed: Monotonic,
-    /// How many tasks the master had launched by then.
+    /// How many tasks the master had launched at the time `progressed`.
     pub(super) launched_before: u64,
-    /// The demand has a right once the planner has decided that it gets room.
+    /// Set once the planner has decided to save resources for the demand.
     pub(super) right: Option<Right>,
     pub(crate) earmarks: BTreeSet<EarmarkId>,
-    /// How many of its earmarks have all that they need.
+    /// How many of the demand's earmarks have all the resources that they need.
     pub(super) full: usize,
-    /// How many of its earmarks are full, or only wait for a part to return from an offer.
+    /// How many of the demand's earmarks are full, or only wait for resources to return from an offer.
     pub(crate) collected: usize,
-    /// How many of its tasks can use the places of ended tasks.
+    /// How many of the demand's tasks can start with resources that are saved from the framework's ended tasks.
     pub(crate) places: u32,
-    /// Whether its partly collected room is not offered, because other tasks there would take its framework above its
-    /// fair share.
+    /// If true, the master does not offer the resources that the demand has collected so far. The framework could
+    /// launch other tasks with those resources, and so exceed its fair share.
     pub(crate) withholds_parts: bool,
     /// Why the demand has no earmarks.
     pub(crate) obstacle: Option<Obstacle>,
     pub(super) retry_at: Monotonic,
-    /// The agents on which it has left room unused. Other agents are tried first.
+    /// The agents on which the scheduler has left this demand's earmarked resources unused. Searches try
+    /// other agents first.
     pub(super) avoided: BTreeSet<AgentId>,
-    /// How often it has left room unused. Room for which tasks were killed counts several times.
+    /// How often the scheduler has left this demand's earmarked resources unused. One such case counts several times if
+    /// the master had killed tasks to free the resources.
     pub(super) refusals: u32,
-    /// The frameworks that have delayed it by raising a time limit. It lends them no more room.
+    /// The frameworks that have delayed this demand by raising a task's time limit. They may no longer borrow the
+    /// resources that are saved for this demand.
     pub(crate) delayed_by: BTreeSet<FrameworkId>,
 }
 
-/// A demand's right to room. It lasts until a task of the demand starts.
+/// The planner's decision to save resources for a demand. The decision holds until a task of the demand starts.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Right {
     pub(super) since: Monotonic,
-    /// Since when its kept room has been idle because of running tasks.
+    /// Since when the demand's saved resources have been idle because the demand waits for running tasks to end.
     pub(super) idle_since: Monotonic,
-    /// When its earmarks last moved.
+    /// When the demand's earmarks last moved to other agents.
     pub(super) moved: Monotonic,
-    /// When the agents of its earmarks are next compared with others. It is `None` before the first comparison.
+    /// When the planner next looks for better agents for the demand's earmarks. This is `None` before the
+    /// first such search.
     pub(super) compare_at: Option<Monotonic>,
 }
 
@@ -89,24 +94,24 @@ pub(crate) enum Obstacle {
     NoAgents,
     /// The demand would exceed a limit of its role.
     Limit,
-    /// Its owner has reached their budget.
+    /// The user who owns the demand has used up their budget.
     Budget,
-    /// Its framework already has its fair share.
+    /// The demand's framework already has its fair share.
     FairShare,
-    /// A scheduler without demands comes first.
+    /// It is the turn of a scheduler that sets no demands.
     Turn,
-    /// The guarantees of other roles leave too little.
+    /// The guarantees of other roles leave too few resources for the demand.
     Guarantees,
-    /// The tasks in its way have no time limit, and have outlasted [`crate::Config::keep_room_for`].
+    /// The tasks that block the demand have no time limit, and have run longer than [`crate::Config::keep_room_for`].
     LongTasks,
-    /// Its scheduler did not use the kept room.
+    /// The scheduler did not use the resources that the planner had saved for it.
     Unused,
 }
 
 impl DemandList {
-    /// Whether this is the framework's first demand, and the framework keeps launching other tasks instead. The demand
-    /// then gets an earmark at any share. Kept room counts in the ranking, so the framework gets less for those other
-    /// tasks.
+    /// Whether `waiting` is the framework's first demand, and the framework keeps launching other tasks instead. Such a
+    /// demand gets an earmark even if the framework is above its fair share. Earmarked resources count in the
+    /// allocator's ranking, so the framework is then offered less for its other tasks.
     pub(super) fn has_passed_over(&self, waiting: &PendingDemand) -> bool {
         self.waiting.get_index_of(&waiting.demand.id) == Some(0)
             && self.last_launch.is_some_and(|launch| launch.since(waiting.progressed) >= ANSWER_TIME)
@@ -135,7 +140,7 @@ impl PendingDemand {
         }
     }
 
-    /// One of its tasks has started.
+    /// Records that one of the demand's tasks has started.
     pub(super) fn note_start(&mut self, now: Monotonic, launched: u64) {
         if self.obstacle == Some(Obstacle::LongTasks) {
             self.obstacle = None;
@@ -150,27 +155,29 @@ impl PendingDemand {
         self.full == self.earmarks.len()
     }
 
-    /// Whether its tasks could be launched now, and ordinary offers have not served them.
+    /// Whether the demand's tasks are ready to launch, and have waited long enough that ordinary offers
+    /// could have served them.
     pub(super) fn is_overdue(&self, now: Monotonic) -> bool {
         self.demand.count > 0 && !self.demand.delayed && now.since(self.since) >= UPDATE_TIME
     }
 
-    /// Whether more room would let it start.
+    /// Whether more free resources would let the demand start.
     pub(super) fn can_use_room(&self) -> bool {
         matches!(self.obstacle, None | Some(Obstacle::FairShare | Obstacle::Turn | Obstacle::LongTasks))
     }
 
-    /// Whether one of its tasks can start alone in this room.
+    /// Whether one of the demand's tasks can start by itself with the resources `room`.
     pub(super) fn can_start_in(&self, room: &Quantities) -> bool {
         !self.demand.all_at_once && !self.demand.whole_agents && self.demand.resources.fits_in(room)
     }
 
-    /// How many of its tasks have to start together.
+    /// How many of the demand's tasks have to start together.
     pub(crate) fn tasks_at_once(&self) -> u32 {
         if self.demand.all_at_once { self.demand.count } else { 1 }
     }
 
-    /// How many of its tasks have neither an earmark nor a place.
+    /// How many of the demand's tasks have no resources saved for them, either by an earmark or by an ended
+    /// task's place.
     pub(super) fn missing(&self) -> u32 {
         if !self.demand.all_at_once {
             return self.demand.count.saturating_sub(self.places + self.earmarks.len() as u32);
@@ -178,7 +185,8 @@ impl PendingDemand {
         if self.earmarks.is_empty() { self.demand.count } else { 0 }
     }
 
-    /// The earmarks of a gang form one group. Each earmark of another demand is a group by itself.
+    /// Groups the demand's earmarks. If the tasks must start together (a gang), all earmarks form one group. Otherwise,
+    /// each earmark is its own group.
     pub(crate) fn groups(&self) -> Vec<Vec<EarmarkId>> {
         let ids = self.earmarks.iter().copied();
         if self.demand.all_at_once && !self.earmarks.is_empty() {

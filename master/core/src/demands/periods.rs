@@ -1,11 +1,13 @@
-//! Demands with a period, which reserve whole agents for one framework. The registry stores them, because other
-//! frameworks could fill these agents before their scheduler has found a new leader.
+//! Handles demands that reserve whole agents for one framework during a period. The registry stores these demands.
+//! Otherwise, after a master failover, other frameworks could fill the reserved agents before the reserving scheduler
+//! has found the new leader.
 
 use super::{Planner, change::ClusterChange};
 use crate::state::cluster::Cluster;
 use proto_types::{AgentId, FrameworkId, agent::Unavailability, demand::Demand, time::Wall};
 
-/// From this many milliseconds before a period, other frameworks only get offers for tasks that end in time.
+/// The reservation of an agent takes effect this many milliseconds before the period begins. From then on, other
+/// frameworks only get the agent for tasks that end before the period.
 const LEAD_MS: u64 = 600_000;
 
 struct Period<'a> {
@@ -42,7 +44,7 @@ pub(super) fn store_if_changed(cluster: Cluster<'_>, id: &FrameworkId, periods: 
 }
 
 impl Planner {
-    /// Whether a period has begun or ended since the agents were last reserved.
+    /// Whether the reservation for a period has begun or ended since `reserve_agents` last ran.
     pub(super) fn has_period_changed(&self, now: Wall) -> bool {
         self.next_period_change.is_some_and(|change| change <= now)
     }
@@ -54,12 +56,14 @@ impl Planner {
         cluster.agents.iter().filter_map(|(id, _)| self.reserve(cluster, &periods, id)).collect()
     }
 
-    /// The agent has registered, and may have other attributes than before.
+    /// Decides again whether a period reserves this agent. The agent has just registered, so its attributes
+    /// may have changed.
     pub(crate) fn reserve_agent(&mut self, cluster: Cluster<'_>, id: &AgentId) -> Vec<ClusterChange> {
         self.reserve(cluster, &periods(cluster), id).into_iter().collect()
     }
 
-    /// The earliest period that admits the agent gets it. Returns `None` if that changes nothing.
+    /// Reserves the agent for the earliest current period whose demand accepts the agent. Returns `None` if the agent's
+    /// reservation stays the same.
     fn reserve(&mut self, cluster: Cluster<'_>, periods: &[Period<'_>], id: &AgentId) -> Option<ClusterChange> {
         let agent = cluster.agents.get(id)?;
         let current = periods.iter().filter(|period| period.reserves_at(cluster.now.wall));

@@ -1,4 +1,5 @@
-//! Chooses the agents for a demand's earmarks, in the order of their [cost](super::candidates::Cost).
+//! Chooses the agents on which to save resources for a demand. Agents with a lower
+//! [cost](super::candidates::Cost) come first.
 
 use super::{
     Planner,
@@ -17,17 +18,20 @@ use proto_types::{
 };
 use std::{cmp::Reverse, collections::BinaryHeap};
 
-/// The most earmarks of an agent, and of a demand that is not a gang. Every change of an agent visits all its earmarks.
+/// The maximum number of earmarks on one agent, and for one demand that is not a gang. The limit is needed because the
+/// master visits all of an agent's earmarks whenever the agent changes.
 pub(super) const EARMARKS_MAX: u32 = 256;
-/// A search compares this many agents beyond one for each task, so that its cost does not grow with the cluster.
+/// A search compares one agent for each task, plus this many more agents. So a search takes no longer in a
+/// larger cluster.
 const CANDIDATES_MIN: usize = 48;
 
 /// Whose tasks a new earmark should wait for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Source {
-    /// The framework's share should grow, which only the room of other frameworks can achieve.
+    /// The framework's share should grow, so the earmark must take resources from other frameworks' tasks.
     OtherFrameworks,
-    /// The framework is as near its fair share as whole tasks allow. Others would have to take their room back.
+    /// The framework is as near to its fair share as whole tasks allow, so the earmark should wait for the framework's
+    /// own tasks. If it took resources from other frameworks, those frameworks would have to take them back.
     OwnTasks,
 }
 
@@ -36,7 +40,8 @@ pub(super) struct Search<'a> {
     pub(super) waiting: &'a PendingDemand,
     pub(super) priority: Priority,
     pub(super) source: Source,
-    /// A search that moves earmarks has a comparison. It only counts the room of tasks that end soon enough.
+    /// This is set if the search looks for better agents for existing earmarks. Such a search counts only the resources
+    /// of tasks that end soon enough.
     pub(super) comparison: Option<&'a Comparison<'a>>,
 }
 
@@ -51,22 +56,23 @@ impl Search<'_> {
     }
 }
 
-/// The tasks of a demand that get room on one agent.
+/// One chosen agent, and how many of a demand's tasks get resources on that agent.
 #[derive(Debug)]
 pub(super) struct Choice {
     pub(super) agent: AgentId,
-    /// What each task needs there.
+    /// The resources that each task needs on this agent.
     pub(super) need: Quantities,
     pub(super) tasks: u32,
-    /// Whether no task has to end for them.
+    /// Whether the chosen tasks fit without any running task having to end.
     pub(super) is_free: bool,
     pub(super) moves_guarantees: bool,
-    /// The earmarks of pools that give way to them.
+    /// The earmarks that the planner removes to make room for the chosen tasks. They belong to frameworks that end
+    /// tasks on request (pools).
     pub(super) displaced: Vec<EarmarkId>,
 }
 
 impl Planner {
-    /// Chooses agents for up to so many tasks, one task at a time. A gang gets all or nothing.
+    /// Chooses agents for up to `tasks` tasks, one task at a time. A gang gets agents for all of its tasks or for none.
     pub(super) fn choose_agents(
         &self,
         cluster: Cluster<'_>,
@@ -92,7 +98,8 @@ impl Planner {
             }
             placed += 1;
             pass.steps += 1;
-            // Only the first task may move guarantees. Otherwise, a long queue would scatter them over many agents.
+            // Only the first task may take resources that an agent keeps free for guarantees. Otherwise, a long queue
+            // of tasks would scatter the guarantees over many agents.
             if !is_gang && costs.peek().is_some_and(|Reverse((next, _))| next.moves_guarantees) {
                 break;
             }
@@ -107,7 +114,8 @@ impl Planner {
         Ok(choices.filter(|choice| choice.tasks > 0 && (may_move_guarantees || !choice.moves_guarantees)).collect())
     }
 
-    /// A gang gets one earmark on each chosen agent, and another demand gets one for each task.
+    /// Makes earmarks on the chosen agents. A gang gets one earmark per agent, and any other demand gets
+    /// one earmark per task.
     pub(super) fn add_chosen_earmarks(
         &mut self,
         framework: &FrameworkId,
@@ -141,14 +149,14 @@ pub(crate) fn need_on(demand: &Demand, id: &AgentId, agent: &Agent) -> Quantitie
         for name in [ResourceName::Cpus, ResourceName::Mem] {
             need.set(&name, need.get(&name).max(agent.total.scalar(&name).saturating_sub(taken.get(&name))));
         }
-        // Reserved GPUs may never be offered to this role.
+        // Only unreserved GPUs count, because the demand's role might never be offered the reserved GPUs.
         let gpus = ResourceName::Gpus;
         need.set(&gpus, need.get(&gpus).max(agent.total.unreserved().scalar(&gpus).saturating_sub(taken.get(&gpus))));
     }
     need
 }
 
-/// How many tasks of this size fit into the room.
+/// How many tasks of the size `need` fit into `room`.
 pub(crate) fn tasks_in(need: &Quantities, room: &Quantities) -> u32 {
     let fits = need.iter().map(|(name, amount)| room.get(name).milli() / amount.milli()).min();
     u32::try_from(fits.unwrap_or(0)).unwrap_or(u32::MAX)

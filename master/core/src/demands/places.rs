@@ -1,7 +1,8 @@
-//! Keeps the place of an ended task for its replacement.
+//! Saves the resources of an ended task for the task's replacement. The earmark that does this is called a place.
 //!
-//! A scheduler hears of a crash too late to demand the room. So the place stays until the scheduler has had time to
-//! react, and then for as long as one of its demands can use it.
+//! When a task crashes, its scheduler learns of the crash too late to demand the freed resources. So a
+//! place lasts until the scheduler has had time to react. After that, the place lasts while one of the
+//! scheduler's demands can use it.
 
 use super::{
     Planner,
@@ -15,14 +16,15 @@ use proto_types::{AgentId, FrameworkId, TaskKey, demand::KeptFor, link::KeptPlac
 use std::{cmp::Reverse, time::Duration};
 
 impl PendingDemand {
-    /// Whether the demand replaces the task that has left this place.
+    /// Whether the demand replaces the ended task whose resources `place` saves.
     pub(super) fn names(&self, place: &Earmark) -> bool {
         self.role == place.role && place.purpose.task().is_some_and(|task| self.demand.replaces.contains(task))
     }
 }
 
 impl Planner {
-    /// The task's resources are about to be freed. A task that was reclaimed, or is only unreachable, keeps no place.
+    /// Saves a task's resources for its replacement, just before the master frees them. Saves nothing if the task was
+    /// reclaimed, or if it is only unreachable.
     pub(crate) fn keep_place_of(&mut self, cluster: Cluster<'_>, key: &TaskKey) -> Vec<ClusterChange> {
         if let Some(task) = cluster.frameworks.task(key)
             && let Some(remaining) = task.keep_place()
@@ -36,8 +38,8 @@ impl Planner {
         Vec::new()
     }
 
-    /// Keeps a place that a returning agent reports. The launch of the replacement may have been lost, and the
-    /// scheduler needs time to find that out.
+    /// Saves the resources of an ended task that a reregistering agent reports. The launch of the task's replacement
+    /// may have been lost, and the scheduler needs time to notice that loss.
     pub(crate) fn keep_reported_place(
         &mut self,
         cluster: Cluster<'_>,
@@ -70,7 +72,8 @@ impl Planner {
         changes
     }
 
-    /// Whether the task already has a place on the agent, or an earmark of its replacement.
+    /// Whether an earmark on the agent already saves the task's resources, either as a place or for a demand that
+    /// replaces the task.
     fn keeps_room_of(&self, key: &TaskKey, agent: &AgentId) -> bool {
         self.earmarks.on(agent).filter(|(_, earmark)| earmark.framework == key.framework).any(|(id, earmark)| {
             let replaces = self.demand_of(earmark).is_some_and(|waiting| waiting.demand.replaces.contains(&key.task));
@@ -78,7 +81,8 @@ impl Planner {
         })
     }
 
-    /// Takes the framework's places from its demands, and returns them in the order in which they are assigned again.
+    /// Detaches the framework's places (the saved resources of its ended tasks) from its demands. Returns the places in
+    /// the order in which `review_place` should assign them to demands again.
     pub(super) fn unassign_places(&mut self, framework: &FrameworkId) -> Vec<EarmarkId> {
         let Some(list) = self.lists.get_mut(framework) else {
             debug_assert!(false, "a framework with demands or places has a list");
@@ -87,13 +91,14 @@ impl Planner {
         for waiting in list.waiting.values_mut() {
             waiting.places = 0;
         }
-        // A demand is more likely to be for the newer of two equal places.
+        // If two places have the same size, a demand is more likely to replace the task that ended later.
         let mut places: Vec<_> = list.places.iter().copied().collect();
         places.sort_by_cached_key(|id| Reverse(self.earmarks[*id].expires));
         places
     }
 
-    /// Assigns the place to a demand, or frees it once its time is over.
+    /// Assigns the place, which saves an ended task's resources, to a demand. Frees the resources if the
+    /// place has expired.
     pub(super) fn review_place(&mut self, cluster: Cluster<'_>, id: EarmarkId) -> Vec<ClusterChange> {
         let now = cluster.now.monotonic;
         if self.assign_place(cluster, id) || self.is_unnoticed(cluster, &self.earmarks[id]) {
@@ -108,7 +113,7 @@ impl Planner {
         changes
     }
 
-    /// Whether the scheduler may not know yet that it needs the place.
+    /// Whether the scheduler may not know yet that the task of this place has ended and needs a replacement.
     fn is_unnoticed(&self, cluster: Cluster<'_>, place: &Earmark) -> bool {
         let Some(framework) = cluster.frameworks.get(&place.framework) else { return false };
         let is_starting = cluster.now.monotonic < self.lists[&place.framework].declare_by;
@@ -116,7 +121,8 @@ impl Planner {
         !framework.is_connected() || is_unacknowledged || (is_starting && !self.has_declared(&place.framework))
     }
 
-    /// Assigns the place to a demand that names its task or has its size. Returns whether there is such a demand.
+    /// Assigns the place to a demand that replaces the place's ended task, or whose tasks have the same size as the
+    /// place. Returns whether there is such a demand.
     fn assign_place(&mut self, cluster: Cluster<'_>, id: EarmarkId) -> bool {
         let place = &self.earmarks[id];
         let Some((list, agent)) = self.lists.get_mut(&place.framework).zip(cluster.agents.get(&place.agent)) else {

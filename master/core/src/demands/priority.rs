@@ -1,4 +1,4 @@
-//! Decides whether a demand may have further room, and by which right.
+//! Decides whether the planner may save more resources for a demand, and with which priority.
 
 use super::{
     Planner,
@@ -12,7 +12,7 @@ use crate::{
 };
 use proto_types::{FrameworkId, Role, Scalar, resources::Quantities};
 
-/// A demand asks for `need`, after it has been granted `earlier` in the same search.
+/// A demand's request for the resources `need`. The same search has already granted the demand the resources `earlier`.
 #[derive(Clone, Copy)]
 pub(super) struct Claim<'a> {
     pub(super) framework: &'a FrameworkId,
@@ -22,7 +22,8 @@ pub(super) struct Claim<'a> {
 }
 
 impl Planner {
-    /// The first rule that applies decides.
+    /// Returns the priority of an earmark for the claim, or the reason why the claim gets no earmark. The first
+    /// matching rule decides.
     pub(super) fn priority(
         &self,
         cluster: Cluster<'_>,
@@ -53,7 +54,8 @@ impl Planner {
             return Err(Obstacle::Turn);
         }
         let is_first_earmark = earlier.is_empty() && waiting.earmarks.is_empty();
-        // One earmark keeps a demand from starving. Further ones must not take the framework away from its share.
+        // One earmark is enough to keep a demand from starving. So a further earmark must not move the framework
+        // farther from its fair share.
         let is_justified = is_first_earmark || shares.approaches_share(framework, &waiting.role, earlier, need);
         if is_justified && shares.may_earmark(framework, waiting, earlier, need) {
             return Ok(if waiting.demand.service { Priority::Service } else { Priority::FairShare });
@@ -65,7 +67,7 @@ impl Planner {
     }
 }
 
-/// Whether the role, or one above it, would exceed its limit with so much more.
+/// Whether the resources `more` would take the role, or a role above it, over its limit.
 fn exceeds_limit(roles: &Roles, shares: &FairShares, role: &Role, more: &Quantities) -> bool {
     ancestors(role).any(|above| {
         let limit = roles.get(&above).map(|node| &node.limit).filter(|limit| !limit.is_empty());
@@ -73,14 +75,15 @@ fn exceeds_limit(roles: &Roles, shares: &FairShares, role: &Role, more: &Quantit
     })
 }
 
-/// Whether the need only fits into the cluster with room that is guaranteed to other roles.
+/// Whether `need` fits into the cluster only by using resources that are guaranteed to other roles.
 fn needs_other_guarantees(roles: &Roles, role: &Role, need: &Quantities) -> bool {
     roles.has_guarantees()
         && !need.fits_in(&roles.capacity().minus(&roles.withheld_from(role)))
         && need.fits_in(&roles.capacity())
 }
 
-/// The role, or the nearest one above it, whose guarantee covers `need`. `used_then` says what a role would use with it.
+/// Returns the role whose guarantee covers `need`. This is `role` itself or the nearest such role above it. `used_then`
+/// returns what a role would use including `need`.
 pub(crate) fn guaranteeing_role(
     roles: &Roles,
     role: &Role,

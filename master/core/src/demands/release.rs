@@ -1,4 +1,5 @@
-//! Takes room back. The master asks pools to end tasks, and kills tasks of reclaimable roles.
+//! Takes resources back from running tasks. The master asks cooperating frameworks (pools) to end tasks, and kills
+//! tasks of reclaimable roles.
 
 use super::{
     Planner,
@@ -11,13 +12,15 @@ use crate::state::cluster::Cluster;
 use proto_types::{AgentId, FrameworkId, TaskKey, demand::ReleaseRequest, time::Monotonic};
 use std::{collections::BTreeSet, time::Duration};
 
-/// The grace period of a task whose scheduler has let the deadline pass.
+/// The grace period when the master kills a task because the scheduler did not end the task by the deadline.
 const LAST_GRACE: Duration = Duration::from_secs(1);
-/// The most requests in one event. The others follow when these tasks have ended.
+/// One event asks a scheduler to end at most this many tasks. The remaining requests follow when those
+/// tasks have ended.
 const REQUESTS_MAX: usize = 2000;
 
 impl Planner {
-    /// Chooses all victims anew, so a request ends as soon as its room is no longer needed.
+    /// Chooses the tasks that must end to free resources for earmarks. Each pass chooses from scratch, so the master
+    /// withdraws a request as soon as the task's resources are no longer needed.
     pub(super) fn take_room_back(&mut self, cluster: Cluster<'_>, shares: &FairShares) -> Vec<ClusterChange> {
         let now = cluster.now.monotonic;
         self.review_trials(cluster, shares);
@@ -38,7 +41,8 @@ impl Planner {
             let earlier_deadline = before.get(&key).copied().flatten();
             match grace.map(|grace| earlier_deadline.unwrap_or(now + grace)) {
                 Some(deadline) if deadline <= now => changes.push(self.reclaim(cluster, key, LAST_GRACE)),
-                // This scheduler does not take release requests, so SIGTERM warns the task itself.
+                // The master cannot ask this scheduler to end the task. So it starts the kill now, and
+                // SIGTERM warns the task.
                 Some(deadline) if !self.releases_tasks(&key.framework) => {
                     changes.push(self.reclaim(cluster, key, deadline.since(now)));
                 }
@@ -52,7 +56,7 @@ impl Planner {
         changes
     }
 
-    /// Shuts each of these executors down once its tasks have had their time.
+    /// Shuts down each of the `executors` as soon as it has no active tasks left.
     fn reclaim_executors(
         &mut self,
         cluster: Cluster<'_>,
@@ -86,7 +90,7 @@ impl Planner {
         ClusterChange::Kill { task: key, grace }
     }
 
-    /// A new session has not heard the requests that the previous one got.
+    /// Sends the current requests to end tasks again, because a new session has not received the earlier events.
     pub(super) fn repeat_release_requests(&self, cluster: Cluster<'_>, framework: &FrameworkId) -> Vec<ClusterChange> {
         if !self.victims.keys().any(|key| key.framework == *framework) {
             return Vec::new();
@@ -94,7 +98,8 @@ impl Planner {
         self.request_releases(framework, cluster.now.monotonic).into_iter().collect()
     }
 
-    /// The framework's whole list of requests. Returns `None` if its scheduler would not understand the event.
+    /// Builds the event that lists all tasks which the framework should end. Returns `None` if the framework's
+    /// scheduler would not understand the event.
     fn request_releases(&self, framework: &FrameworkId, now: Monotonic) -> Option<ClusterChange> {
         if !self.releases_tasks(framework) {
             return None;
@@ -106,7 +111,7 @@ impl Planner {
         Some(ClusterChange::RequestReleases { framework: framework.clone(), requests })
     }
 
-    /// Whether the master has told the task to stop for a guarantee.
+    /// Whether the master is killing the task to meet a guarantee.
     pub(crate) fn is_reclaimed(&self, key: &TaskKey) -> bool {
         self.reclaimed.contains_key(key)
     }
@@ -116,7 +121,7 @@ impl Planner {
         self.victims.contains_key(key)
     }
 
-    /// Whether a task or executor on the group's agents has been told to stop, or will be.
+    /// Whether the master has told, or will tell, a task or executor to stop on any agent of these earmarks.
     pub(super) fn awaits_victims(&self, cluster: Cluster<'_>, group: &[EarmarkId]) -> bool {
         self.earmarks.in_group(group).any(|earmark| self.has_victims_on(cluster, &earmark.agent))
     }

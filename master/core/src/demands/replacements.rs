@@ -1,4 +1,5 @@
-//! Gives a demand the room of the tasks that it replaces. The framework's share does not grow, so no ranking applies.
+//! Gives a demand the resources of the tasks that the demand replaces. The framework's share does not grow by this, so
+//! the planner does not rank the framework against others.
 
 use super::{
     Planner,
@@ -15,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 type Replaced = BTreeMap<(Role, AgentId), Quantities>;
 
 impl PendingDemand {
-    /// How many of its tasks have neither a place nor the room of a replaced task.
+    /// How many of the demand's tasks have not yet been assigned the resources of an ended task or a replaced task.
     fn unreplaced(&self) -> u32 {
         let earmarked = self.earmarks.iter().filter(|id| id.priority == Priority::Replacement).count() as u32;
         if self.demand.all_at_once && earmarked > 0 {
@@ -24,14 +25,15 @@ impl PendingDemand {
         self.demand.count.saturating_sub(earmarked + self.places)
     }
 
-    /// Whether it replaces tasks, and could use their room now.
+    /// Whether the demand replaces tasks, and could use the resources of those tasks now.
     fn may_replace(&self, now: Monotonic) -> bool {
         !self.demand.replaces.is_empty() && !self.demand.delayed && (self.refusals == 0 || self.retry_at <= now)
     }
 }
 
 impl Planner {
-    /// The task's resources are about to be freed. If a demand replaces it, unmet guarantees must not get them.
+    /// Runs just before the master frees a task's resources. If a demand replaces the task, this passes the resources
+    /// to the framework's replacement earmarks, so that unmet guarantees do not take them.
     pub(crate) fn leave_to_replacements(&mut self, agent: &AgentId, key: &TaskKey, resources: &Resources) {
         if self.earmarks.is_empty() {
             return;
@@ -81,8 +83,8 @@ impl Planner {
         changes
     }
 
-    /// The earmarks that the new ones replace. These are the small places on the chosen agents, and a gang's earlier
-    /// earmarks.
+    /// Returns the existing earmarks that new earmarks for `choices` replace. These are the results of `small_places`
+    /// that are on the chosen agents. For a gang, they also include all of the gang's existing earmarks.
     fn superseded_by(&self, choices: &[Choice], framework: &FrameworkId, waiting: &PendingDemand) -> Vec<EarmarkId> {
         let mut superseded = self.small_places(framework, waiting);
         superseded.retain(|id| choices.iter().any(|choice| choice.agent == self.earmarks[*id].agent));
@@ -92,14 +94,15 @@ impl Planner {
         superseded
     }
 
-    /// The places that the demand names, but that are too small for it to start in. An earmark has to combine them with
-    /// more room.
+    /// Returns the places (saved resources) of the ended tasks that the demand replaces, if a place alone is too small
+    /// for the demand to start. A new earmark has to combine such a place with more resources.
     fn small_places(&self, framework: &FrameworkId, waiting: &PendingDemand) -> Vec<EarmarkId> {
         let is_small = |place: &Earmark| waiting.names(place) && !waiting.can_start_in(&place.need);
         self.lists[framework].places.iter().copied().filter(|id| is_small(&self.earmarks[*id])).collect()
     }
 
-    /// What earlier earmarks need of the agent, and what the guarantees of other frameworks have collected there.
+    /// The resources on the agent that a new replacement earmark may not take. They are what existing places and
+    /// replacement earmarks need, plus what earmarks have collected for other frameworks' guarantees.
     fn not_for_replacement(&self, agent: &AgentId, framework: &FrameworkId) -> Quantities {
         let mut taken = Quantities::default();
         for (id, earmark) in self.earmarks.on(agent) {
@@ -112,7 +115,8 @@ impl Planner {
         taken
     }
 
-    /// Where the demand's tasks fit once the replaced ones have ended. A gang may also use its other listed agents.
+    /// Chooses the agents on which the demand's tasks will fit once the replaced tasks have ended. A gang may also use
+    /// the other agents that its demand lists.
     fn choose_replaced(
         &self,
         cluster: Cluster<'_>,
@@ -153,7 +157,8 @@ impl Planner {
         if demand.all_at_once && missing > 0 { Vec::new() } else { choices }
     }
 
-    /// How many further tasks fit into the `freed` room and the agent's unused room. A paused framework may not grow.
+    /// How many more of the demand's tasks fit into `freed` plus the agent's unused resources. While the framework is
+    /// paused, its new tasks must fit into `freed` alone.
     fn replacements_that_fit(
         &self,
         cluster: Cluster<'_>,

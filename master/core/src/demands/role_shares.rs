@@ -1,4 +1,4 @@
-//! Compares each role's share with its fair share and its guarantee, for the console's charts.
+//! Computes each role's current share, fair share and guaranteed share, for the console's charts.
 
 use super::{Planner, fair_shares::FairShares};
 use crate::{
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RoleShare {
     pub role: Role,
-    /// What its tasks hold. Offers and kept room do not count.
+    /// The share that the role's tasks use. Offered and earmarked resources do not count.
     pub held: u64,
     pub fair: u64,
     pub guaranteed: u64,

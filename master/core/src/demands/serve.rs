@@ -1,4 +1,4 @@
-//! Gives waiting demands their earmarks, in fair order.
+//! Makes earmarks, which save resources for waiting tasks. The demands are served in fair order.
 
 use super::{
     Planner,
@@ -17,7 +17,8 @@ use std::time::Duration;
 
 /// A pass makes no more earmarks after it has looked at this many agents and tasks.
 const STEPS_MAX: usize = 20_000;
-/// A search that finds nothing is repeated after a pause of this time per step, so that other demands get their turn.
+/// After a search finds nothing, the demand waits this long for each step that the search took. So one costly demand
+/// cannot use up the steps of every pass.
 const RETRY_PER_STEP: Duration = Duration::from_millis(2);
 
 /// The earmarks that a demand gets.
@@ -27,8 +28,8 @@ struct Grant {
 }
 
 impl Planner {
-    /// Removes the earmarks for a fair share whose role has fallen below its guarantee since they were made. The next
-    /// stage makes them again, with the rights of that guarantee.
+    /// Removes the earmarks that were made for a fair share, but that the role's guarantee would now cover. The next
+    /// stage makes those earmarks again with the higher priority of a guarantee.
     pub(super) fn remove_newly_guaranteed(&mut self, cluster: Cluster<'_>, shares: &FairShares) -> Vec<ClusterChange> {
         let mut changes = Vec::new();
         if !cluster.roles.has_guarantees() {
@@ -50,8 +51,9 @@ impl Planner {
         changes
     }
 
-    /// The demands that lack earmarks, each with its position in its framework's list. Each framework's first demand
-    /// goes before anybody's second. Among those, the framework that has least of its fair share goes first.
+    /// Returns the demands that need more earmarks, each as a framework and a position in that framework's list. The
+    /// first demand of every framework comes before the second demand of any framework. Within each such round, the
+    /// framework with the smallest fraction of its fair share comes first.
     pub(super) fn demands_in_fair_order(&self, cluster: Cluster<'_>, shares: &FairShares) -> Vec<(FrameworkId, usize)> {
         let now = cluster.now.monotonic;
         let has_competition = shares.has_competition();
@@ -75,7 +77,7 @@ impl Planner {
         ranked.into_iter().map(|(.., framework, index)| (framework.clone(), index)).collect()
     }
 
-    /// Makes earmarks for one demand, or records why it gets none.
+    /// Makes earmarks for one demand, or records why the demand gets no earmark.
     pub(super) fn serve(
         &mut self,
         cluster: Cluster<'_>,
@@ -119,7 +121,8 @@ impl Planner {
         changes
     }
 
-    /// Finds room for as many of the demand's next tasks as have the same priority as the first one.
+    /// Chooses agents for the demand's next tasks. Stops at the first task whose earmark would get a different priority
+    /// than the first task's earmark.
     fn grant_by_task(
         &self,
         cluster: Cluster<'_>,
@@ -138,8 +141,8 @@ impl Planner {
         let first = priority_after(0);
         let most = waiting.missing().min(EARMARKS_MAX - waiting.earmarks.len() as u32);
         let (priority, tasks) = match first {
-            // A demand that had no agents does not count in the fair shares. So it searches for one agent, which clears
-            // that obstacle, but gets no earmark yet.
+            // The last search found no agents for this demand, so the fair shares have left the demand out. The demand
+            // now searches for one agent. Success clears `NoAgents`, but does not give the demand an earmark yet.
             Err(Obstacle::FairShare | Obstacle::Turn) if waiting.obstacle == Some(Obstacle::NoAgents) => {
                 (Priority::FairShare, 1)
             }
@@ -154,8 +157,8 @@ impl Planner {
         Ok(Grant { priority: first?, choices })
     }
 
-    /// Finds room for a gang, or for one whole agent. The size depends on the chosen agents, so the priority is decided
-    /// again after the search.
+    /// Chooses agents for a gang, or for a task that needs a whole agent. The needed resources depend on the chosen
+    /// agents, so this decides the priority a second time after the search.
     fn grant_as_one(
         &self,
         cluster: Cluster<'_>,
@@ -178,8 +181,8 @@ impl Planner {
         }
         let is_free_gang = waiting.demand.all_at_once && choices.iter().all(|choice| choice.is_free);
         let priority = match self.priority(cluster, &pass.shares, Claim { need: &total_need(&choices), ..claim }) {
-            // A gang gets free room beyond its share too, because ordinary offers of all its agents may never arrive
-            // together.
+            // A gang may earmark free resources even beyond its fair share. It needs offers of all its agents at once,
+            // and ordinary offers may never arrive together.
             Err(Obstacle::FairShare | Obstacle::Turn) if is_free_gang => Priority::FairShare,
             priority => priority?,
         };
@@ -187,7 +190,8 @@ impl Planner {
     }
 }
 
-/// Decides whose room the demand's next earmarks should take. A guarantee may grow beyond the fair share.
+/// Decides whose tasks the demand's next earmarks should wait for. An earmark for a guarantee may take the framework
+/// beyond its fair share.
 fn source_of(shares: &FairShares, framework: &FrameworkId, waiting: &PendingDemand, priority: Priority) -> Source {
     let need = waiting.demand.resources.times(waiting.tasks_at_once());
     let should_grow = priority == Priority::Guarantee

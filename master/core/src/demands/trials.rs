@@ -1,5 +1,6 @@
-//! Asks pools to release workers for a scheduler that sets no demands. The first trial asks for one worker. The number
-//! doubles whenever the scheduler has used the room of the last trial.
+//! Frees resources on trial for a scheduler that sets no demands. The master asks pools (frameworks that end tasks on
+//! request) to end some tasks, and then checks whether the scheduler uses the resources. The first trial asks for one
+//! task. The number doubles after each trial whose resources the scheduler has used.
 
 use super::{
     Planner,
@@ -11,21 +12,22 @@ use crate::{state::cluster::Cluster, tasks::Task};
 use proto_types::{FrameworkId, Role, TaskId, TaskKey, resources::Quantities, time::Monotonic};
 use std::collections::BTreeSet;
 
-/// Each search may look at all workers, so further schedulers wait for the next pass.
+/// One pass searches for tasks to end for at most this many schedulers, because each search may visit every task of
+/// every pool. Further schedulers wait for the next pass.
 const SEARCHES_MAX: usize = 4;
 const DOUBLINGS_MAX: u32 = 8;
 
 #[derive(Debug, Default)]
 pub(super) struct Trial {
-    /// The workers that are asked to end and still run.
+    /// The tasks that this trial has asked their pools to end, and that are still running.
     pub(super) workers: Vec<TaskKey>,
-    /// What the scheduler used when they were asked. It is `None` between trials.
+    /// The resources that the scheduler used when this trial began. This is `None` between trials.
     used_before: Option<Quantities>,
-    /// When the present trial is judged, or the next one may begin.
+    /// When the planner checks the result of the current trial. Between trials, this is when the next trial may begin.
     due: Monotonic,
-    /// How many trials in a row the scheduler has used.
+    /// In how many consecutive trials the scheduler has used the freed resources.
     successes: u32,
-    /// How many trials in a row it has left unused.
+    /// In how many consecutive trials the scheduler has left the freed resources unused.
     failures: u32,
 }
 
@@ -53,7 +55,7 @@ impl Trial {
 }
 
 impl Planner {
-    /// Judges the trials whose workers have ended, and begins new ones.
+    /// Checks the result of each trial whose requested tasks have ended, and begins new trials.
     pub(super) fn review_trials(&mut self, cluster: Cluster<'_>, shares: &FairShares) {
         let now = cluster.now.monotonic;
         let mut schedulers = std::mem::take(&mut self.undeclared);
@@ -79,7 +81,7 @@ impl Planner {
         self.undeclared = schedulers;
     }
 
-    /// Whether the task's pool is above its share, and would release it on request.
+    /// Whether the task's framework ends tasks on request and is above its fair share.
     pub(super) fn is_releasable(&self, cluster: Cluster<'_>, shares: &FairShares, key: &TaskKey) -> bool {
         self.releases_tasks(&key.framework)
             && cluster.frameworks.task(key).is_some_and(|task| {
@@ -87,8 +89,8 @@ impl Planner {
             })
     }
 
-    /// Chooses up to `most` workers that their pools can spare in addition to the `asked` ones. The framework must lack
-    /// their room, and be allowed to have it.
+    /// Chooses up to `most` tasks that pools can end for the framework `id`, in addition to the tasks in `asked`. A
+    /// task qualifies only if the framework lacks that task's resources and is allowed to have them.
     fn workers_for(
         &self,
         cluster: Cluster<'_>,
@@ -112,7 +114,8 @@ impl Planner {
             let key = TaskKey { framework: pool.clone(), task: task.clone() };
             let amounts = worker.resources().quantities();
             let lost = losses.of_member(pool, &worker.role);
-            // A pool with a share of 6.5 workers gives up its seventh, if the framework stays within its own share.
+            // For example, a pool whose fair share is 6.5 tasks gives up its seventh task, provided that the receiving
+            // framework stays within its own fair share.
             let rounds_share_down = lost.is_empty()
                 && shares.is_above(pool, &worker.role, &amounts)
                 && shares.has_room_for(id, role, &gained.plus(&amounts));
@@ -136,7 +139,7 @@ impl Planner {
         chosen
     }
 
-    /// The workers of all pools that are above their share in any of their roles.
+    /// The tasks of every pool that is above its fair share in at least one of its roles.
     fn workers_above_share<'a>(
         &'a self,
         cluster: Cluster<'a>,
@@ -149,7 +152,7 @@ impl Planner {
     }
 }
 
-/// Whether the framework would be offered the worker's room.
+/// Whether the framework `id` would be offered the resources of `worker` if that task ended.
 fn wants_room_of(cluster: Cluster<'_>, id: &FrameworkId, role: &Role, worker: &Task) -> bool {
     let constraints = cluster.frameworks.get(id).and_then(|framework| framework.wants.constraints.get(role));
     cluster.agents.get(&worker.agent).is_some_and(|agent| {

@@ -1,9 +1,9 @@
-//! Gives schedulers without demands their turn.
+//! Gives schedulers that set no demands a turn at getting resources.
 //!
-//! These schedulers only get room that is not kept. But another framework's earmarks can take all the room that ever
-//! becomes free, for example if both want the same few agents. So after an earmark has ended, its framework makes no
-//! new one for twice as long as that earmark had waited. All such frameworks pause together, or each would take the
-//! room that another one leaves.
+//! Such schedulers only get resources that no earmark has saved. But another framework's earmarks can take all the
+//! resources that ever become free, for example if both frameworks want the same few agents. So when an earmark ends,
+//! its framework makes no new earmark for twice as long as the ended earmark had waited. All frameworks whose earmarks
+//! have ended pause at the same time. Otherwise, each of them would take the resources that another one leaves.
 
 use super::{
     Planner,
@@ -13,10 +13,11 @@ use super::{
 };
 use proto_types::{AgentId, FrameworkId, ResourceName, Resources, Scalar, time::Monotonic};
 
-/// A turn lasts this many times as long as the earmark has waited. An earmark waits for less than the length of a task,
-/// so after a turn of only one wait, the next earmark could always be made before the next task ends.
+/// A turn lasts this many times as long as the ended earmark had waited. An earmark waits for less time than one task
+/// runs. So if a turn lasted only one such wait, the next earmark could always be made before the next task ends.
 const TURN_IN_WAITS: u32 = 2;
-/// Others can prolong a turn, but a framework yields at most this many times as long as its own earmark has waited.
+/// The earmarks of other frameworks can prolong a turn. But a framework pauses for at most this many times as long as
+/// its own earmark had waited.
 const YIELD_IN_WAITS_MAX: u32 = 3;
 
 #[derive(Debug)]
@@ -27,7 +28,8 @@ pub(super) struct Turn {
 }
 
 impl Planner {
-    /// Begins or prolongs a turn when an earmark ends, because a task starts in it or its scheduler has left it unused.
+    /// Begins or prolongs a turn for the schedulers without demands. This runs when an earmark ends, either because a
+    /// task has used the earmark or because the scheduler has left it unused.
     pub(super) fn begin_turn(&mut self, id: EarmarkId, now: Monotonic) {
         let earmark = &self.earmarks[id];
         let has_had_room = earmark.is_ready() || !earmark.collected().is_empty();
@@ -42,8 +44,8 @@ impl Planner {
         self.turn = Some(Turn { until, agent: earmark.agent.clone() });
     }
 
-    /// Ends the turn if a scheduler without demands declines a whole CPU on the turn's agent. So an idle scheduler
-    /// hardly delays others.
+    /// Ends the turn early if a scheduler without demands declines at least one CPU on the agent where the last earmark
+    /// ended. So an idle scheduler hardly delays other frameworks.
     pub(crate) fn end_turn(&mut self, agent: &AgentId, framework: &FrameworkId, refused: &Resources) {
         if self.turn.as_ref().is_some_and(|turn| turn.agent == *agent)
             && !self.has_declared(framework)
@@ -53,8 +55,8 @@ impl Planner {
         }
     }
 
-    /// Whether the demand must leave the turn to a scheduler without demands, because that scheduler's rank is no
-    /// higher than its own.
+    /// Whether the demand must wait because a scheduler without demands has its turn. The demand waits only if such a
+    /// scheduler has no larger fraction of its fair share than the demand's framework has.
     pub(super) fn yields_turn(
         &self,
         shares: &FairShares,

@@ -1,4 +1,4 @@
-//! Rescinds unanswered offers that a demand waits for.
+//! Rescinds offers that a scheduler has not answered, if another framework's demand waits for the offered resources.
 
 use super::{
     Planner,
@@ -13,21 +13,24 @@ use crate::state::cluster::Cluster;
 use proto_types::{FrameworkId, Offer, resources::Quantities, time::Monotonic};
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
 
-/// Each offer is compared with at most this many demands. Demands without earmarks come first, and then the newest.
+/// Each offer is compared with at most this many demands. Demands without earmarks come first, and newer demands come
+/// before older ones.
 const COMPARED_MAX: usize = 32;
 
 /// Records how a scheduler has reacted to rescinded offers.
 #[derive(Debug, Default)]
 pub(super) struct Slowness {
-    /// How often its time to answer has doubled.
+    /// How often the master has doubled the scheduler's time to answer an offer.
     doublings: u32,
     rescinded_at: Monotonic,
-    /// Whether it has been silent since then. A stopped process gets no more time.
+    /// Whether the scheduler has made no call since `rescinded_at`. A silent scheduler may be a stopped process, so it
+    /// gets no additional time.
     is_silent: bool,
 }
 
 impl Planner {
-    /// The scheduler has made a call. If it had lost an offer, it was slow instead of stopped, and gets more time.
+    /// Records that the scheduler has made a call. If the scheduler has lost an offer by not answering, the call shows
+    /// that it was slow and not stopped. The scheduler then gets more time for later offers.
     pub(crate) fn note_call(&mut self, framework: &FrameworkId) {
         if let Some(slowness) = self.slow_schedulers.get_mut(framework)
             && slowness.is_silent
@@ -59,13 +62,15 @@ impl Planner {
         if has_declared {
             slowness.is_silent = true;
         } else if slowness.rescinded_at != now {
-            // A scheduler without demands may hold offers in silence, because it has no other way to collect room.
+            // A scheduler without demands gets more time even if it stays silent. Holding offers is its only way to
+            // collect resources.
             slowness.doublings += 1;
         }
         slowness.rescinded_at = now;
     }
 
-    /// The offers in a demand's way. A slow scheduler keeps offers up to its fair share until its own time is over.
+    /// Returns the offers to rescind because a demand waits for their resources. A scheduler that is known to be slow
+    /// may keep offers up to its fair share, until its longer time to answer is over.
     fn blocking_offers(&self, cluster: Cluster<'_>, shares: &FairShares) -> Vec<Arc<Offer>> {
         let now = cluster.now.monotonic;
         let age_of = |expires: Monotonic| cluster.config.offer_timeout.saturating_sub(expires.since(now));
@@ -94,7 +99,7 @@ impl Planner {
         blocking
     }
 
-    /// The demands with which old offers are compared.
+    /// The demands that could be waiting for the resources of an unanswered offer.
     fn demands_for_offers(&self, cluster: Cluster<'_>) -> Vec<(&FrameworkId, &PendingDemand)> {
         let mut demands = Vec::new();
         for (framework, waiting) in self.demands() {
@@ -108,20 +113,22 @@ impl Planner {
         demands
     }
 
-    /// Whether the offer has the ports of an agent on which another framework has declined its ready room.
+    /// Whether the offer contains ports that another framework may need. The sign of this is that the other framework
+    /// was offered its complete earmark on the same agent, and has not used it.
     fn holds_needed_ports(&self, offer: &Offer) -> bool {
         let mut others = self.earmarks.on(&offer.agent).filter(|(_, earmark)| earmark.framework != offer.framework);
         others.any(|(_, earmark)| earmark.state == State::Offered) && !offer.resources.ports().is_empty()
     }
 
-    /// Whether the offer has a demand's ready room. Rescinding it would help nobody, because the room would return to
-    /// the earmark.
+    /// Whether the offer contains the resources of an earmark whose task can start now. Rescinding such an offer would
+    /// help nobody, because the resources would return to the earmark.
     fn is_ready_offer(&self, offer: &Offer) -> bool {
         let of_demands = self.earmarks.on(&offer.agent).filter(|(_, earmark)| earmark.purpose.demand().is_some());
         of_demands.filter_map(|(_, earmark)| earmark.offer.as_ref()).any(|kept| kept.is_ready && kept.id == offer.id)
     }
 
-    /// Whether another framework has an earmark on the offer's agent, or could start a task in its unused room.
+    /// Whether another framework has an earmark on the offer's agent, or could start a task with the
+    /// agent's unused resources.
     fn blocks(&self, cluster: Cluster<'_>, offer: &Offer, demands: &[(&FrameworkId, &PendingDemand)]) -> bool {
         let Some(agent) = cluster.agents.get(&offer.agent) else {
             debug_assert!(false, "an offer ends before its agent is forgotten");

@@ -1,23 +1,27 @@
-//! Schedulers that set no demands, such as those of earlier releases. Nobody knows what they wait for, so no task is
-//! killed for them. Instead, their guarantees are not lent, and pools release workers to them on [trial](super::trials).
+//! Handles schedulers that set no demands, such as those of earlier releases. The master cannot know what such a
+//! scheduler waits for, so it kills no tasks on that scheduler's behalf. Instead, the master does not lend the
+//! guarantee of the scheduler's role to other roles. It also asks pools to end tasks for the scheduler on
+//! [trial](super::trials).
 
 use super::{Planner, change::ClusterChange, trials::Trial};
 use crate::{roles::ancestors, state::cluster::Cluster};
 use proto_types::time::Monotonic;
 use std::collections::BTreeSet;
 
-/// What the master knows of such a scheduler in one role.
+/// The state of a scheduler that sets no demands, in one role.
 #[derive(Debug, Default)]
 pub(super) struct Undeclared {
-    /// Whether it takes offers, and has had the time to set demands.
+    /// Whether the scheduler may be waiting for resources. This is true if it takes offers and its time to
+    /// set demands is over.
     pub(super) may_wait: bool,
     pub(super) trial: Trial,
-    /// Since when the guarantee of its role is neither used nor free.
+    /// Since when a part of the role's guarantee has been neither used by the role nor free.
     pub(super) unmet_since: Option<Monotonic>,
 }
 
 impl Planner {
-    /// Finds these schedulers, and the guarantees that they could not take back.
+    /// Finds the schedulers that set no demands. Also tells the master not to lend the guarantees of their roles,
+    /// because such schedulers could not get lent resources back.
     pub(super) fn find_undeclared(&mut self, cluster: Cluster<'_>) -> Vec<ClusterChange> {
         let mut before = std::mem::take(&mut self.undeclared);
         let mut unlent = BTreeSet::new();

@@ -1,5 +1,5 @@
-//! Chooses the tasks that have to end for earmarks. It takes the fewest and youngest, and only if the whole demand then
-//! fits.
+//! Chooses the running tasks (victims) that must end to free resources for earmarks. The search chooses as few and as
+//! young tasks as possible. It chooses tasks only if ending them lets the whole demand fit.
 
 use super::{
     Planner,
@@ -25,14 +25,15 @@ use std::{
     time::Duration,
 };
 
-/// A custom executor on its agent.
+/// Identifies a custom executor on one agent.
 pub(crate) type ExecutorKey = (AgentId, FrameworkId, ExecutorId);
 
 #[derive(Default)]
 pub(super) struct Victims {
-    /// The tasks, each with its grace time if the master may kill it.
+    /// The tasks that must end. The value is the task's grace period, or `None` if the master may not kill the task.
     pub(super) tasks: BTreeMap<TaskKey, Option<Duration>>,
-    /// The executors whose own resources are needed. Their tasks are victims too.
+    /// The executors that must end because an earmark needs the executor's own resources. `tasks` includes the tasks of
+    /// these executors.
     pub(super) executors: BTreeSet<ExecutorKey>,
 }
 
@@ -40,11 +41,12 @@ struct Victim<'a> {
     key: &'a TaskKey,
     task: &'a Task,
     amounts: Quantities,
-    /// A victim without a grace time is only asked to end.
+    /// The grace period for the kill. If this is `None`, the master only asks the scheduler to end the task.
     grace: Option<Duration>,
 }
 
-/// What the ending tasks use. It is summed up for each framework in a role, and for each role with the roles below it.
+/// The resources of the tasks that are about to end. There is one sum for each framework in each role, and one sum for
+/// each role including the roles below it.
 #[derive(Default)]
 pub(super) struct Losses<'a> {
     by_member: BTreeMap<(&'a FrameworkId, &'a Role), Quantities>,
@@ -83,14 +85,14 @@ struct VictimSearch<'a> {
     may_ask: bool,
     chosen: BTreeMap<&'a TaskKey, Victim<'a>>,
     executors: Vec<(&'a AgentId, &'a AgentExecutor)>,
-    /// What the chosen and the reclaimed tasks use.
+    /// The resources of the tasks that this search has chosen, and of the tasks that the master is already killing.
     losses: Losses<'a>,
-    /// What the earmarks that were served so far need on each agent.
+    /// For each agent, the resources needed by the earmarks that the search has handled so far.
     claimed: BTreeMap<&'a AgentId, Quantities>,
 }
 
 impl Planner {
-    /// Serves all earmarks in the order in which they fill.
+    /// Chooses the tasks that must end for each earmark, in the order in which the earmarks get free resources.
     pub(super) fn choose_victims(&self, cluster: Cluster<'_>, shares: &FairShares) -> Victims {
         let mut search = VictimSearch::new(self, cluster, shares);
         let places = self.lists.values().flat_map(|list| &list.places).map(|id| vec![*id]);
@@ -110,7 +112,8 @@ impl Planner {
     }
 }
 
-/// Whether `role` and the roles above it keep their guarantees if each gives its `lost` amounts to the role `taker`.
+/// Whether `role` and the roles above it still have their guarantees after losing resources to the role `taker`. `lost`
+/// returns how much each role loses.
 pub(super) fn keeps_guarantees(
     roles: &Roles,
     shares: &FairShares,
@@ -125,7 +128,8 @@ pub(super) fn keeps_guarantees(
         };
         let used = shares.used_by(&above);
         let left = used.minus(&lost(&above));
-        // A role that has borrowed CPUs is not protected by the memory that it leaves unused.
+        // Only the resources whose guarantee is met are checked. For example, a role that uses more CPUs than it is
+        // guaranteed can lose the extra CPUs, even if it uses less memory than it is guaranteed.
         let met: Vec<_> = guarantee.iter().filter(|(name, amount)| used.get(name) >= *amount).collect();
         if met.is_empty() || met.iter().any(|(name, amount)| left.get(name) < *amount) {
             return false;
@@ -155,7 +159,8 @@ impl<'a> VictimSearch<'a> {
         Self { planner, cluster, shares, may_ask, chosen: BTreeMap::new(), executors, losses, claimed: BTreeMap::new() }
     }
 
-    /// Chooses victims for a group of earmarks, if that makes all of them full.
+    /// Chooses tasks to end for a group of earmarks. Chooses none unless every earmark of the group then
+    /// has enough resources.
     fn serve(&mut self, group: &[EarmarkId]) {
         let earmarks = &self.planner.earmarks;
         for &id in group {
@@ -168,7 +173,8 @@ impl<'a> VictimSearch<'a> {
         }
         let guarantee = self.guarantee_of(group);
         let is_due = match guarantee {
-            // The demand may have been served elsewhere, so its scheduler gets time to say so.
+            // The demand's task may already have started on another agent, so the scheduler gets time to
+            // lower its demand.
             Some(_) => self.cluster.now.monotonic.since(first.made) >= UPDATE_TIME,
             None => self.may_ask,
         };
@@ -184,7 +190,7 @@ impl<'a> VictimSearch<'a> {
         }
     }
 
-    /// The role whose guarantee lets the master kill tasks for the group.
+    /// Returns the role whose guarantee allows the master to kill tasks for this group of earmarks.
     fn guarantee_of(&self, group: &[EarmarkId]) -> Option<Role> {
         let first = &self.planner.earmarks[group[0]];
         let is_paused = self.cluster.now.monotonic < self.planner.lists[&first.framework].paused_until;
@@ -195,7 +201,8 @@ impl<'a> VictimSearch<'a> {
         guaranteeing_role(self.cluster.roles, &first.role, &need, |role| self.shares.used_by(role).plus(&need))
     }
 
-    /// Chooses victims for one earmark, and lists them in `added`. Returns whether they are enough.
+    /// Chooses tasks to end for one earmark, and appends them to `added`. Returns whether those tasks free
+    /// enough resources.
     fn make_room(&mut self, earmark: &'a Earmark, guarantee: Option<&Role>, added: &mut Vec<&'a TaskKey>) -> bool {
         let Some(agent) = self.cluster.agents.get(&earmark.agent) else {
             debug_assert!(false, "an earmark ends before its agent is forgotten");
@@ -217,7 +224,7 @@ impl<'a> VictimSearch<'a> {
         if let Some(role) = guarantee {
             freed.join(&self.choose_executors(earmark, agent, role, &lack.minus(&freed)));
         }
-        // A later, larger victim can make an earlier one unnecessary.
+        // A large task that was chosen later can make it unnecessary to end a task that was chosen earlier.
         for key in &added[first..] {
             let without = freed.minus(&self.chosen[key].amounts);
             if lack.fits_in(&without) && !self.loses_executor(key, self.chosen[key].task) {
@@ -231,7 +238,8 @@ impl<'a> VictimSearch<'a> {
         lack.fits_in(&freed)
     }
 
-    /// The tasks of a chosen executor end with it, so they get the same warning as other victims.
+    /// Chooses the tasks of the chosen executors too. Those tasks end with their executor, so they get the same warning
+    /// as other chosen tasks.
     fn choose_tasks_of_executors(&mut self, agent: &'a Agent, added: &mut Vec<&'a TaskKey>) {
         for (key, task) in self.cluster.charged_tasks(agent) {
             if self.loses_executor(key, task) && !self.is_ending(agent, key, task) {
@@ -242,7 +250,8 @@ impl<'a> VictimSearch<'a> {
         }
     }
 
-    /// Chooses executors of reclaimable roles for what is still lacking after all tasks, and returns what they free.
+    /// Chooses executors of reclaimable roles to end, if the chosen tasks do not free enough. Returns the resources
+    /// that those executors free.
     fn choose_executors(
         &mut self,
         earmark: &'a Earmark,
@@ -273,7 +282,8 @@ impl<'a> VictimSearch<'a> {
         freed
     }
 
-    /// The executor's tasks end with it, so they must all be in its role, and that role must keep its guarantee.
+    /// Whether the master may end the executor. The executor's tasks end with it. So all of those tasks must be in the
+    /// executor's role, and that role must keep its guarantee.
     fn may_lose_executor(&self, agent: &Agent, executor: &AgentExecutor, earmark: &Earmark) -> bool {
         let mut lost = executor.info.resources.quantities();
         for (key, task) in self.cluster.charged_tasks(agent) {
@@ -301,7 +311,8 @@ impl<'a> VictimSearch<'a> {
         self.chosen.contains_key(key) || agent.is_stopping(key, task)
     }
 
-    /// Every task needs some CPUs, memory and disk. Other resources are only taken back if the guarantee names them.
+    /// Whether the master may kill tasks to free `lack`. CPUs, memory and disk always qualify, because every task needs
+    /// them. Any other resource qualifies only if the role's guarantee includes it.
     fn may_reclaim(&self, lack: &Quantities, role: &Role) -> bool {
         lack.iter().all(|(name, _)| {
             matches!(name, ResourceName::Cpus | ResourceName::Mem | ResourceName::Disk)
@@ -309,7 +320,7 @@ impl<'a> VictimSearch<'a> {
         })
     }
 
-    /// What the earmark still lacks when the tasks and executors that are ending have ended.
+    /// The resources that the earmark will still lack after all stopping or chosen tasks and executors have ended.
     fn lack_of(&self, earmark: &Earmark, agent: &Agent) -> Quantities {
         let mut lack = earmark.relevant(&self.claimed[&earmark.agent]);
         lack.join(&earmark.relevant(&unlent_on(self.cluster, agent, &earmark.role)));
@@ -325,8 +336,9 @@ impl<'a> VictimSearch<'a> {
         lack
     }
 
-    /// The tasks that could end for the earmark. Those that were asked before come first, then those that need no kill,
-    /// then those that cover most of the lack, and then the youngest.
+    /// Returns the tasks that could end for the earmark, best first. Tasks that an earlier pass has already requested
+    /// come first. Further ties go to tasks that need no kill, then to tasks that cover most of `lack`, and then to the
+    /// youngest task.
     fn candidates(
         &self,
         earmark: &Earmark,
@@ -354,9 +366,10 @@ impl<'a> VictimSearch<'a> {
         candidates
     }
 
-    /// Whether the victim may end for the earmark. No role falls below its guarantee. A framework falls below its fair
-    /// share only for a guarantee, or for a framework that has no tasks or stays within its own share. Otherwise, two
-    /// frameworks would pass the last task back and forth.
+    /// Whether the task `victim` may end for the earmark. The task's role must keep its guarantee. The task's framework
+    /// may fall below its fair share in only three cases: the earmark is for a guarantee, the earmark's framework has
+    /// no tasks, or the earmark's framework stays within its own fair share. Without this rule, two frameworks would
+    /// keep taking one task's resources from each other.
     fn may_lose(&self, victim: &Victim<'_>, earmark: &Earmark, is_for_guarantee: bool) -> bool {
         let framework = &victim.key.framework;
         let role = &victim.task.role;
@@ -372,8 +385,9 @@ impl<'a> VictimSearch<'a> {
             && (self.shares.can_spare(framework, role, &lost) || self.may_go_below_share(earmark, victim, &lost))
     }
 
-    /// Whether the earmark may take the victim's framework below its share. Two pools could take a single worker from
-    /// each other for ever, so a pool keeps its last worker against another pool until it has had time to use it.
+    /// Whether the earmark may push the victim's framework below its fair share. Two pools (frameworks that end tasks
+    /// on request) could take the resources of a single task from each other for ever. So a pool loses its last task to
+    /// another pool only after that task has run for a while.
     fn may_go_below_share(&self, earmark: &Earmark, victim: &Victim<'_>, lost: &Quantities) -> bool {
         let frameworks = self.cluster.frameworks;
         let has_nothing = frameworks.get(&earmark.framework).is_some_and(|taker| taker.active_tasks == 0);
@@ -395,7 +409,7 @@ impl<'a> VictimSearch<'a> {
         }
     }
 
-    /// Spares these tasks, and the executors from this position on.
+    /// Undoes the choice of `tasks`, and of the executors from the index `first_executor` on.
     fn spare_all(&mut self, tasks: Vec<&TaskKey>, first_executor: usize) {
         for key in tasks {
             self.spare(key);
@@ -406,7 +420,8 @@ impl<'a> VictimSearch<'a> {
     }
 }
 
-/// How much of the lack the amounts cover. Each lacking resource adds up to 1,000.
+/// Rates how much of `lack` the `amounts` cover. Each kind of resource in `lack` contributes between 0 and
+/// 1,000 points.
 pub(super) fn coverage(amounts: &Quantities, lack: &Quantities) -> u64 {
     lack.iter()
         .map(|(name, lacking)| amounts.get(name).min(*lacking).milli().saturating_mul(1000).div_ceil(lacking.milli()))

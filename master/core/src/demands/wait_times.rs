@@ -1,5 +1,5 @@
-//! Predicts when tasks end and earmarks are full. Time limits give an upper bound, and otherwise there is only an
-//! estimate.
+//! Predicts when tasks will end, and when earmarks will have enough resources. A task's time limit gives an upper
+//! bound. For a task without a time limit, there is only an estimate.
 
 use super::{
     Planner,
@@ -11,11 +11,12 @@ use crate::{agents::Agent, state::cluster::Cluster, tasks::Task};
 use proto_types::{TaskKey, resources::Quantities, time::Wall};
 use std::time::Duration;
 
-/// How long it takes until a task has ended, or an earmark is full. [`Duration::MAX`] means that it may never happen.
+/// How long it takes until a task has ended, or until an earmark has enough resources. [`Duration::MAX`] means that
+/// this may never happen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Wait {
     pub(super) time: Duration,
-    /// Whether it is an estimate instead of an upper bound.
+    /// Whether `time` is an estimate instead of an upper bound.
     pub(super) is_estimate: bool,
 }
 
@@ -35,7 +36,8 @@ impl Planner {
         self.mean_task_length = if mean.is_zero() { length } else { (mean * 15 + length) / 16 };
     }
 
-    /// When the task has ended at the latest. Its time limit counts from its latest update, which is after its start.
+    /// The latest time at which the task will end. This counts the time limit from the task's latest status update,
+    /// which is safe because that update comes after the task's start.
     pub(crate) fn latest_end(&self, cluster: Cluster<'_>, key: &TaskKey, task: &Task) -> Option<Wall> {
         let kill = self.reclaimed.get(key).copied().or_else(|| *self.victims.get(key)?);
         if let Some(kill) = kill {
@@ -47,7 +49,8 @@ impl Planner {
         Some(after(task.latest.timestamp, task.info.as_ref()?.max_completion_time?))
     }
 
-    /// When all these earmarks are full at the latest. Returns `None` if they wait for a task without a known end.
+    /// The latest time at which all earmarks in `group` will have enough resources. Returns `None` if an earmark waits
+    /// for a task whose end is unknown.
     pub(crate) fn latest_start(&self, cluster: Cluster<'_>, group: &[EarmarkId]) -> Option<Wall> {
         let mut latest = cluster.now.wall;
         for &id in group {
@@ -56,14 +59,15 @@ impl Planner {
         Some(latest)
     }
 
-    /// The latest start that the master promises, unless services or guarantees take the room. There is none before the
-    /// first comparison, because the earmarks may still move to agents with a later start.
+    /// The latest start time that the master promises for the demand. The promise holds unless services or guarantees
+    /// take the resources. There is no promise before the planner has first looked for better agents, because the
+    /// earmarks may still move to agents with a later start.
     pub(crate) fn promised_start(&self, cluster: Cluster<'_>, waiting: &PendingDemand) -> Option<Wall> {
         waiting.right?.compare_at?;
         waiting.groups().iter().filter_map(|group| self.certain_start(cluster, group)).min()
     }
 
-    /// The latest start, unless a limit or a guarantee keeps the earmarks from filling.
+    /// Like `latest_start`, but returns `None` if a limit or a guarantee stops an earmark from taking free resources.
     fn certain_start(&self, cluster: Cluster<'_>, group: &[EarmarkId]) -> Option<Wall> {
         if self.earmarks.in_group(group).any(|earmark| earmark.state == State::Bounded) {
             return None;
@@ -94,7 +98,7 @@ impl Planner {
         None
     }
 
-    /// What the earmark lacks if the earlier ones on its agent fill first.
+    /// The resources that the earmark lacks, given that the earlier earmarks on the same agent get resources first.
     fn lack_of(&self, id: EarmarkId, agent: &Agent) -> Quantities {
         let earmark = &self.earmarks[id];
         let up_to_it = self.earmarks.on(&earmark.agent).take_while(|(other, _)| *other <= id);
@@ -103,7 +107,7 @@ impl Planner {
         lack
     }
 
-    /// How long it takes until all earmarks of the group are full.
+    /// How long it takes until all earmarks of the group have enough resources.
     pub(super) fn wait_of(&self, cluster: Cluster<'_>, shares: &FairShares, group: &[EarmarkId]) -> Wait {
         if let Some(start) = self.certain_start(cluster, group) {
             return Wait::at_most(cluster.time_until(start));
@@ -112,7 +116,8 @@ impl Planner {
         Wait::about(estimates.max().unwrap_or_default())
     }
 
-    /// An earmark is expected to wait for the tasks in its way, and at least as long again as it has waited.
+    /// Estimates how long the earmark will wait for the tasks that block it. The estimate is never shorter than the
+    /// time that the earmark has already waited.
     fn estimate_wait(&self, cluster: Cluster<'_>, shares: &FairShares, id: EarmarkId) -> Option<Duration> {
         let earmark = &self.earmarks[id];
         let agent = cluster.agents.get(&earmark.agent)?;
@@ -123,7 +128,8 @@ impl Planner {
         ends.sort_by_key(|(time, _)| *time);
         let mut lack = self.lack_of(id, agent);
         let mut time = cluster.now.monotonic.since(earmark.made);
-        // The room that earlier earmarks take counts here, because it returns when their tasks end.
+        // `ever_free` includes the resources that earlier earmarks will take, because those resources become free again
+        // when the tasks of those earmarks end.
         let mut ever_free = agent.keepable(&agent.total, &earmark.role).quantities();
         for (end, task) in ends {
             let amounts = agent.keepable(&task.resources(), &earmark.role).quantities();
@@ -137,8 +143,8 @@ impl Planner {
         Some(if earmark.need.fits_in(&ever_free) { time } else { Duration::MAX })
     }
 
-    /// How long an earmark of this priority waits for the task. A task without a time limit is expected to need as long
-    /// again as it has run, and at least as long as others take.
+    /// How long an earmark of this priority has to wait for the task to end. If the task has no time limit, the
+    /// estimate is the task's age, but at least the mean run time of ended tasks.
     pub(super) fn time_left(
         &self,
         cluster: Cluster<'_>,
@@ -170,7 +176,8 @@ impl Planner {
         Wait::about(age.max(self.mean_task_length))
     }
 
-    /// An earlier earmark is expected to wait as long again as it has, and then to run an ordinary task.
+    /// Estimates how long an earlier earmark will block its resources. The estimate is the time that the earmark has
+    /// already waited, plus the mean run time of a task.
     pub(super) fn time_claimed(&self, cluster: Cluster<'_>, earmark: &Earmark) -> Wait {
         Wait::about(cluster.now.monotonic.since(earmark.made) + self.mean_task_length)
     }

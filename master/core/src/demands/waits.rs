@@ -1,4 +1,5 @@
-//! Shows the waits that an operator or a service's scheduler should know of.
+//! Publishes which demands are waiting for resources, if an operator or the scheduler of a service should
+//! know about the wait.
 
 use super::{
     Planner,
@@ -16,18 +17,22 @@ use crate::{
 use proto_types::{FrameworkId, ResourceName, Role, resources::Quantities, time::Monotonic};
 use std::{collections::BTreeMap, time::Duration};
 
-/// The wait of a service, or of work within a guarantee, is shown after this time.
+/// The master reports a waiting service, or a waiting demand that a guarantee covers, after this time.
 const BLOCKED_AFTER: Duration = Duration::from_secs(15);
-/// The wait of other work is shown after this time. A wait that leaves room idle can be shown earlier.
+/// The master reports any other waiting demand after this time. It can report the demand earlier if resources stay idle
+/// for the demand.
 const LONG_AFTER: Duration = Duration::from_secs(300);
-/// A demand counts as passed over when more than this many times the number of running tasks have started during its
-/// wait.
+/// A demand counts as passed over if many other tasks have started during its wait. The threshold is this factor times
+/// the number of running tasks.
 const TURNOVERS: u64 = 3;
-/// Idle room is shown after [`crate::Config::keep_room_for`], divided by this number.
+/// If resources stay idle for a demand, the master reports the demand after
+/// [`crate::Config::keep_room_for`] divided by this number.
 const IDLE_DIVISOR: u32 = 6;
-/// Finding the holders looks at many agents, so it is done for this many demands of a framework.
+/// The master reports at most this many demands per framework, because finding the tasks that block a
+/// demand visits many agents.
 const SHOWN_MAX: usize = 5;
-/// For the same reason, only this many unmet guarantees of schedulers without demands are shown.
+/// The master reports at most this many unmet guarantees of schedulers without demands, because finding the blocking
+/// framework is costly.
 const UNMET_MAX: usize = 50;
 
 impl PendingDemand {
@@ -48,7 +53,7 @@ impl Planner {
         for (id, _) in self.lists.iter().filter(|(_, list)| !list.waiting.is_empty()) {
             self.add_waits(cluster, shares, id, running, by_framework.entry(id.clone()).or_default());
         }
-        // A framework that no longer waits gets empty waits once.
+        // If a framework has stopped waiting, the master publishes an empty list of waits for it once.
         for id in std::mem::replace(&mut self.with_waits, by_framework.keys().cloned().collect()) {
             by_framework.entry(id).or_default();
         }
@@ -79,10 +84,11 @@ impl Planner {
         }
     }
 
-    /// While the master is collecting room for a service, its scheduler keeps old instances running.
+    /// Reports whether the master is collecting resources for a service's demand. While the master is collecting, the
+    /// service's scheduler keeps its old instances running.
     fn progress_of(&self, cluster: Cluster<'_>, waiting: &PendingDemand) -> Option<DemandProgress> {
         let is_collecting = !waiting.earmarks.is_empty() || waiting.obstacle == Some(Obstacle::LongTasks);
-        // More room does not help a demand that has left its room unused.
+        // More resources do not help if the scheduler has already left this demand's earmarked resources unused.
         if !is_collecting || waiting.refusals > 0 {
             return None;
         }
@@ -122,7 +128,8 @@ impl Planner {
         })
     }
 
-    /// Finds the schedulers without demands whose guarantees have been neither used nor free for some time.
+    /// Finds the schedulers that set no demands and whose role cannot get its guarantee. A part of such a guarantee has
+    /// been neither used by the role nor free for some time.
     fn unmet_guarantees(&mut self, cluster: Cluster<'_>) -> BTreeMap<FrameworkId, Waits> {
         let now = cluster.now.monotonic;
         let mut by_framework = BTreeMap::<_, Waits>::new();
@@ -142,7 +149,8 @@ impl Planner {
         by_framework
     }
 
-    /// Returns `None` if only the framework's own tasks are in the demand's way.
+    /// Describes which other framework blocks the demand. Returns `None` if only the framework's own tasks
+    /// block the demand.
     fn blocked(
         &self,
         cluster: Cluster<'_>,
@@ -168,7 +176,7 @@ impl Planner {
     }
 }
 
-/// The active tasks of all frameworks that have a role.
+/// Counts the active tasks of all frameworks that have a role.
 fn running_tasks(cluster: Cluster<'_>) -> u64 {
     let frameworks =
         cluster.roles.clients().filter_map(|(_, id, ..)| Some((id, cluster.frameworks.get(id)?.active_tasks)));
@@ -176,7 +184,8 @@ fn running_tasks(cluster: Cluster<'_>) -> u64 {
     frameworks.collect::<BTreeMap<_, _>>().into_values().map(u64::from).sum()
 }
 
-/// Returns `None` if no other role has any of the lacking resources, for example because an agent is lost.
+/// Describes which framework holds the resources that the role's guarantee lacks. Returns `None` if no other role holds
+/// any of those resources, for example because an agent is lost.
 fn unmet_guarantee(cluster: Cluster<'_>, role: Role, lack: Quantities) -> Option<BlockedDemand> {
     let others = cluster.roles.clients().filter(|(other, ..)| !other.is_within(&role));
     let held = others.map(|(role, id, _, allocated)| (coverage(allocated, &lack), id, role));

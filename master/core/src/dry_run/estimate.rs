@@ -1,7 +1,8 @@
-//! Places tasks by their resources alone. The largest tasks go first, and the agents are tried in turn.
+//! Estimates where tasks could move, looking only at their resources. The largest tasks go first, and the agents are
+//! tried in rotation.
 //!
-//! Tasks of one shape share a search, which drops every agent that is too full. So the cost grows with the number of
-//! tasks, and only a shape that fits nowhere looks at all agents.
+//! All tasks with the same needs (a shape) share one search, which stops trying an agent once the agent is too full. So
+//! the cost grows with the number of tasks. Only a shape that fits nowhere makes a search visit all agents.
 
 use super::{Move, NoRoom, SimulatedCluster};
 use crate::effect::TaskView;
@@ -11,8 +12,8 @@ use proto_types::{
 };
 use std::collections::{BTreeMap, VecDeque};
 
-/// The properties that decide whether a task fits. Ranges and sets are only counted, because the replacement may use
-/// other ports.
+/// The properties that decide whether a task fits on an agent. For ranges and sets, only the number of items matters,
+/// because a replacement task may use other ports.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Shape<'a> {
     needs: Vec<(ResourceName, Scalar)>,
@@ -24,12 +25,12 @@ struct Search<'a> {
     agents: Vec<AgentId>,
     /// The position of the agent that is tried next.
     turn: usize,
-    /// For each role, the most that one agent had free at the last [`Search::measure`]. The true amounts can only have
-    /// shrunk since.
+    /// For each role, the largest free amount of each resource on any one agent when [`Search::measure`] last ran. The
+    /// real free amounts may be smaller by now, but never larger.
     most: BTreeMap<Role, Quantities>,
 }
 
-/// Finds a place for each task, or the reason why there is none.
+/// Finds an agent for each task, or the reason why no agent can take the task.
 pub(super) fn place(simulated: &mut SimulatedCluster, tasks: BTreeMap<&TaskKey, &TaskView>) -> Vec<Move> {
     let mut moves = Vec::new();
     let mut note = |task: &TaskKey, to| moves.push(Move { task: task.clone(), to, is_estimate: true });
@@ -70,7 +71,7 @@ impl<'a> Shape<'a> {
         })
     }
 
-    /// Returns the part of `free` that a task takes. It takes reserved resources first.
+    /// Returns the part of `free` that one task of this shape takes. A task takes reserved resources first.
     fn portion(&self, free: &Resources) -> Resources {
         let mut portion = Resources::default();
         for (name, needed) in &self.needs {
@@ -87,14 +88,14 @@ impl<'a> Shape<'a> {
         portion
     }
 
-    /// Returns the first need that exceeds these amounts.
+    /// Returns the first resource of which the shape needs more than `most` has.
     fn lacking(&self, most: &Quantities) -> Option<&(ResourceName, Scalar)> {
         self.needs.iter().find(|(name, needed)| most.get(name) < *needed)
     }
 }
 
 impl Search<'_> {
-    /// Places these tasks, which all have this shape, and returns one result for each.
+    /// Finds agents for `tasks`, which all have this shape. Returns one result for each task.
     fn place(&mut self, shape: &Shape<'_>, tasks: &[&TaskKey]) -> Vec<Result<AgentId, NoRoom>> {
         let is_hopeless = self.most.get(shape.role).is_some_and(|most| shape.lacking(most).is_some());
         let mut untried = if is_hopeless { 0 } else { self.agents.len() };
@@ -128,7 +129,8 @@ impl Search<'_> {
         agent
     }
 
-    /// Finds the most that one agent has free for a role.
+    /// For each resource, finds the largest amount that any one agent has free for the role. Stores the
+    /// result in `most`.
     fn measure(&mut self, role: &Role) {
         let mut most = Quantities::default();
         for free in self.simulated.free().values() {
@@ -150,7 +152,8 @@ impl Search<'_> {
     }
 }
 
-/// Lists the resources that a role may use, without the reservations that belong to the owner of a volume.
+/// Lists the free resources that a role may use. Reservations with volumes are left out, because they belong to the
+/// volume's owner.
 fn usable<'a>(free: &'a Resources, role: &'a Role) -> impl Iterator<Item = &'a Resource> {
     let is_pooled =
         |resource: &Resource| resource.kind.reservation.as_ref().is_none_or(|reservation| reservation.id.is_none());
@@ -174,7 +177,7 @@ fn size(value: &Value) -> Scalar {
     }
 }
 
-/// Returns the first part of a value, up to this [`size`].
+/// Returns the beginning of `value`, limited to the [`size`] `most`.
 fn part(value: &Value, most: Scalar) -> Value {
     let mut count = most.milli() / 1000;
     match value {

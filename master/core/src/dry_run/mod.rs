@@ -1,7 +1,9 @@
-//! Dry runs show where tasks would find room without some agents. They work on a copy, and change nothing.
+//! A dry run shows where tasks would move if some agents were removed. It works on a copy of the cluster,
+//! and changes nothing.
 //!
-//! Frameworks know their constraints, so their [`Proposal`]s take room first. The master estimates all other tasks from
-//! their resources. Every replacement must stay within the limits of its role.
+//! A framework can send a [`Proposal`] for each of its tasks. Proposals get resources first, because only the framework
+//! knows its placement constraints. The master places all other tasks by their resources alone. Every replacement task
+//! must stay within the limits of its role.
 
 mod estimate;
 mod simulation;
@@ -33,7 +35,7 @@ pub struct Cluster<'a> {
 pub enum Proposal {
     /// The framework would start a replacement on this agent, with these resources.
     Replace(AgentId, Resources),
-    /// The framework would find no agent, for this reason.
+    /// The framework would find no agent for a replacement. The text gives the reason.
     Unplaceable(String),
     Unneeded,
 }
@@ -67,9 +69,11 @@ pub enum NoRoom {
     Combination(Box<Quantities>),
 }
 
-/// Computes where the tasks of these agents would move. Tasks that find no room come first.
+/// Computes where the tasks on `agents` would move if those agents were removed. Tasks that fit nowhere
+/// come first in the result.
 ///
-/// A proposal may also concern a task on another agent, which would restart together with an affected one.
+/// A proposal may also concern a task on a remaining agent, if that task would restart together with a task
+/// that has to move.
 #[must_use]
 pub fn without(cluster: Cluster<'_>, agents: &BTreeSet<AgentId>, proposals: Vec<(TaskKey, Proposal)>) -> Vec<Move> {
     let mut simulated = SimulatedCluster::new(cluster, agents);
@@ -103,7 +107,8 @@ pub fn without(cluster: Cluster<'_>, agents: &BTreeSet<AgentId>, proposals: Vec<
     moves
 }
 
-/// Whether a task is active and has resources of its own. A successor that still waits shares those of its chain.
+/// Whether a task is active and has resources of its own. A successor task that has not started has none, because it
+/// waits for the resources of the task before it.
 fn holds_resources(task: &TaskView) -> bool {
     let is_successor = task.info.as_ref().is_some_and(|info| info.successor_of().is_some());
     let waits = is_successor && task.latest.state == TaskState::Staging;

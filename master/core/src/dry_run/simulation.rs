@@ -1,4 +1,4 @@
-//! Simulates the cluster without some agents, on a copy of its free resources and roles.
+//! Simulates the cluster without some agents. The simulation works on a copy of the cluster's free resources and roles.
 
 use super::{Cluster, NoRoom, holds_resources};
 use crate::{
@@ -23,7 +23,7 @@ pub struct SimulatedCluster {
     free: BTreeMap<AgentId, Resources>,
     /// The sum of the free resources that are not reserved.
     unreserved: Quantities,
-    /// This is `None` if no role has a limit or a guarantee.
+    /// The simulated roles. This is `None` if no role has a limit or a guarantee.
     roles: Option<Roles>,
 }
 
@@ -101,8 +101,8 @@ fn total_of(agent: &AgentView) -> Resources {
     ReservationInfo::apply(&agent.info.resources, agent.reservations.iter().map(|reservation| &**reservation))
 }
 
-/// Returns the resources that no task uses. Only reservations with volumes keep their ids, because only they belong to
-/// particular tasks.
+/// Returns the agent's resources that no task uses. The result has a reservation's id only if the reservation has
+/// volumes, because only such a reservation belongs to particular tasks.
 fn free_of(agent: &AgentView) -> Resources {
     let with_volumes = agent.reservations.iter().filter(|reservation| !reservation.volumes.is_empty());
     let with_volumes: BTreeSet<_> = with_volumes.map(|reservation| &reservation.id).collect();

@@ -114,7 +114,7 @@ impl World {
         Cluster { agents: &self.agents, tasks: &self.tasks, roles: &self.roles }
     }
 
-    /// Describes the moves without the agent `old`, one line for each.
+    /// Describes where the tasks would move if the agent `old` were removed, with one line for each task.
     fn moves(&self, proposals: Vec<(TaskKey, Proposal)>) -> Vec<String> {
         let line = |planned: Move| match planned.to {
             Ok(agent) => format!("{} -> {agent}", planned.task.task),

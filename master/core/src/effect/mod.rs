@@ -24,10 +24,12 @@ use std::{sync::Arc, time::Duration};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogIndex(pub u64);
 
-/// An action for the shell. The shell sends the effects for one recipient in their order.
+/// An action for the shell, which is the server that does all I/O for this core. The shell must send the effects for
+/// one recipient in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Effect {
-    /// The shell holds the effect back until this registry change is stored. `None` means that it need not wait.
+    /// The shell holds the effect back until this registry change is stored. If this is `None`, the effect
+    /// does not wait.
     pub after: Option<LogIndex>,
     pub body: Body,
 }
@@ -45,20 +47,20 @@ pub enum Recipient {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body {
-    /// Stores a registry change. The indices have no gaps. The change is boxed, because it is rare and would double the
-    /// size of every effect.
+    /// Stores a registry change in the log. The log indexes have no gaps. The change is boxed, because this variant is
+    /// rare and would otherwise double the size of every effect.
     Append(LogIndex, Box<RegistryChange>),
     ToAgent(LinkId, ToAgent),
     CloseLink(LinkId),
     ToScheduler(ConnectionId, Arc<NumberedEvent>),
-    /// Ends a scheduler's stream with this error, instead of subscribing it.
+    /// Refuses a scheduler's subscription, and ends the scheduler's stream with this error.
     RefuseSubscription(ConnectionId, Refusal),
-    /// Ends a scheduler's stream after its earlier events.
+    /// Ends a scheduler's stream after all earlier events on the stream have been sent.
     CloseConnection(ConnectionId),
     Reply(CallId, Result<Reply, Refusal>),
     OperatorReply(CallId, Result<OperatorReply, Refusal>),
     Changed(Change),
-    /// Ends this term. The next term must begin with a higher epoch than this one.
+    /// Ends this master's term as the leader. The next term must have a higher epoch than the given epoch.
     EndTerm(Epoch),
 }
 
@@ -83,7 +85,8 @@ impl Effect {
 pub enum Change {
     Agent(AgentId, Arc<AgentView>),
     Framework(FrameworkId, Arc<FrameworkView>),
-    /// A task is new or has changed. Ended and acknowledged tasks stay visible for a while.
+    /// A task is new or has changed. A task stays visible for a while after it has ended and its last
+    /// update is acknowledged.
     Task(TaskKey, Arc<TaskView>),
     Offer(OfferId, Arc<Offer>),
     Role(Role, Arc<RoleView>),
@@ -135,9 +138,9 @@ pub struct AgentView {
     pub duty: AdminState,
     /// The faults of the agent's machine, the worst first. The list is empty unless the agent is connected.
     pub conditions: Vec<proto_types::AgentCondition>,
-    /// When a condition that keeps work away last began or ended.
+    /// When a machine fault (condition) that prevents tasks on the agent last began or ended.
     pub conditions_since: Wall,
-    /// When the master noticed that the agent does not answer pings, although it is connected.
+    /// When the master noticed that the agent has stopped answering pings, although the agent's link is still open.
     pub silent_since: Option<Wall>,
     /// The agent's maintenance window, if one is planned.
     pub unavailability: Option<Unavailability>,
@@ -149,23 +152,28 @@ pub struct AgentView {
     pub tasks: u32,
     /// The principal that last registered the agent.
     pub principal: Principal,
-    /// The set is empty until the agent has registered in this term.
+    /// The optional parts of the protocol that the agent understands. The set is empty until the agent has
+    /// registered in this term.
     pub capabilities: proto_types::capabilities::Capabilities,
 }
 
-/// The resources that services use on an agent. Waiting does not free them.
+/// The resources that services use on an agent. A waiting task cannot expect these resources to become free.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServiceUse {
-    /// The resources of tasks whose room the master keeps for a replacement when they end.
+    /// The resources of the tasks that set `keep_place`. When such a task ends, the master saves its
+    /// resources for a replacement.
     pub all: Quantities,
     /// The part of `all` that belongs to apps that run on every agent.
     pub on_every_agent: Quantities,
-    /// The resources of other tasks that the planner has found to outlast [`crate::Config::keep_room_for`].
+    /// The resources of tasks that are not services, and that the planner has seen running for longer than
+    /// [`crate::Config::keep_room_for`].
     pub old: Quantities,
 }
 
 impl AgentView {
-    /// Whether the agent has not registered with this leader. Only a registration lists its capabilities and tasks.
+    /// Whether the agent may run tasks that this leader does not know. This is true until the agent
+    /// registers with this leader. An empty set of capabilities shows that, because only a registration
+    /// lists an agent's capabilities and tasks.
     #[must_use]
     pub fn may_hold_unknown_tasks(&self) -> bool {
         self.state != AgentState::Gone && self.capabilities.iter().next().is_none()
@@ -181,7 +189,7 @@ impl AgentView {
         self.state == AgentState::Connected && self.silent_since.is_some()
     }
 
-    /// Whether the master gets no news about the agent's tasks.
+    /// Whether the agent is disconnected or silent, so that the master gets no updates about the agent's tasks.
     #[must_use]
     pub fn is_away(&self) -> bool {
         self.state != AgentState::Connected || self.silent_since.is_some()
@@ -196,7 +204,7 @@ pub struct FrameworkView {
     /// The incarnation of the latest scheduler.
     pub incarnation: u64,
     pub drain_policy: DrainPolicy,
-    /// When the master removes the framework, unless a scheduler returns.
+    /// When the master will remove the framework, unless a scheduler subscribes before that time.
     pub deadline: Option<Wall>,
     /// The roles for which the framework wants no offers.
     pub suppressed: OrdSet<Role>,
@@ -209,17 +217,17 @@ pub struct FrameworkView {
     pub ignored_offers: u32,
     /// The framework's owner.
     pub principal: Principal,
-    /// The user from whom an operator has taken the framework over.
+    /// The user who owned the framework before an operator took it over.
     pub first_owner: Option<Principal>,
     pub registered: Wall,
     pub removed: bool,
     pub waits: Arc<Waits>,
-    /// This is only set for a framework with a lasting name.
+    /// This is only set for a named framework, which schedulers find by its lasting name instead of by its id.
     pub named: Option<NamedView>,
-    /// The last times at which a new scheduler superseded a connected one, the earliest first.
+    /// The most recent times at which a new scheduler replaced a connected scheduler, in chronological order.
     pub takeovers: Vec<Wall>,
-    /// The rank is lower for an owner who has used the framework's name for longer. The next term keeps the order of
-    /// the ranks, but not their values.
+    /// Orders the owners who use the same framework name. The owner who has used the name longest has the lowest rank.
+    /// A new leader keeps the order of the ranks, but may use different numbers.
     pub name_rank: u64,
 }
 
@@ -228,7 +236,7 @@ pub struct FrameworkView {
 pub struct NamedView {
     /// The active scheduler's session.
     pub session: Option<proto_types::SessionId>,
-    /// The hostname of each standby. The last one takes over next.
+    /// The hostname of each standby scheduler. The last standby in the list takes over next.
     pub standbys: Vec<String>,
     pub state_bytes: u64,
     /// The maximum size of the stored state of all frameworks together, in bytes.
@@ -243,7 +251,8 @@ pub struct Waits {
     pub long: Vec<LongWait>,
 }
 
-/// A demand that has waited long. Later work keeps passing it, or its kept room has long been idle.
+/// A demand that has waited for a long time. Either later tasks keep starting ahead of the demand, or the resources
+/// that are saved for the demand have been idle for a long time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LongWait {
     pub id: String,
@@ -254,30 +263,35 @@ pub struct LongWait {
     pub idle: Quantities,
     /// The name of the framework with the oldest task that blocks the demand.
     pub holder: Option<String>,
-    /// This is [`crate::Config::keep_room_for`] if the blocking tasks have run for longer than that.
+    /// If the master has stopped saving resources for the demand because the blocking tasks have run for too long, this
+    /// is the limit that they exceeded, [`crate::Config::keep_room_for`].
     pub given_up_after: Option<std::time::Duration>,
 }
 
-/// A service's demand for which the master is collecting room.
+/// A demand of a service, for which the master is collecting resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DemandProgress {
     pub id: String,
-    /// Whether the demand has waited for a while, and the master is not stopping any task for it.
+    /// Whether the demand has waited for a while, and the master is not stopping any task to free resources
+    /// for the demand.
     pub is_stalled: bool,
 }
 
-/// A demand that has waited long for another framework's room. It is a service's demand, or within a guarantee.
+/// A demand that has waited for a long time for resources that another framework holds. Either the demand belongs to a
+/// service, or a guarantee covers the demand.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BlockedDemand {
-    /// This is `None` if the scheduler sets no demands. Then `resources` is the unmet part of the guarantee of `role`.
+    /// The demand's id. This is `None` if the scheduler sets no demands, and `resources` is then the unmet part of the
+    /// guarantee of `role`.
     pub id: Option<String>,
     pub role: Role,
     pub resources: Quantities,
-    /// The name of the framework that holds most of the room.
+    /// The name of the framework that holds the largest part of the resources that the demand waits for.
     pub holder: String,
     pub holder_role: Role,
     pub is_reclaimable: bool,
-    /// The guarantee that would cover the demand. It is `None` if the present guarantee is enough.
+    /// The guarantee that the role would need in order to cover the demand. This is `None` if the role's present
+    /// guarantee is enough.
     pub guarantee_needed: Option<Quantities>,
 }
 
@@ -290,7 +304,8 @@ pub struct TaskView {
     pub executor: ExecutorId,
     pub latest: TaskStatus,
     pub unacknowledged: u32,
-    /// Whether the task is a successor that waits for its turn.
+    /// Whether the task is a successor that has not started. A successor waits on its agent for the resources of the
+    /// task before it.
     pub is_waiting: bool,
     /// The policy of the kill, if this leader has asked the agent to kill the task.
     pub kill: Option<KillPolicy>,
@@ -304,9 +319,10 @@ pub struct RoleView {
     pub weight_milli: u64,
     /// The most that the role and its subroles may have together.
     pub limit: Limits,
-    /// The master keeps the unused part of this amount free for the role and its subroles.
+    /// The role's guarantee. The master keeps the unused part of the guarantee free for the role and its subroles.
     pub guarantee: Quantities,
-    /// The time that the role's tasks get to stop if a guarantee needs their room.
+    /// If the role is reclaimable, the grace period of its tasks when the master kills them to meet another
+    /// role's guarantee.
     pub reclaimable: Option<Duration>,
     /// The reservations of the role and its subroles, whether used or idle.
     pub reserved: Quantities,

@@ -1,4 +1,4 @@
-//! Collects the effects of inputs, and publishes the records that they changed.
+//! Collects the effects of each input, and publishes the records that the input has changed.
 
 use crate::{
     Master,
@@ -51,7 +51,8 @@ impl Output {
 }
 
 impl Master {
-    /// Sends an event to a framework's scheduler. The session also keeps the event, so that a resumed stream gets it.
+    /// Sends an event to a framework's scheduler. The session also buffers the event, so that the master can send it
+    /// again on a resumed stream.
     pub(crate) fn send_event(&mut self, id: &FrameworkId, after: Option<LogIndex>, event: Event) {
         let Some(framework) = self.frameworks.change_unseen(id) else { return };
         let after = after.max(framework.written);
@@ -89,7 +90,8 @@ impl Master {
     /// Publishes the frameworks, agents and roles that have changed.
     pub(crate) fn publish_records(&mut self) {
         for id in self.frameworks.touched.take() {
-            // The framework may have been removed since its change. Archiving publishes its last view.
+            // The master may have archived the framework after marking it as changed. Archiving has then already
+            // published the framework's last view.
             let Some(framework) = self.frameworks.get(&id) else { continue };
             let view = framework.view(self.config.store_budget);
             self.out.push(framework.written, Body::Changed(Change::Framework(id, Arc::new(view))));
@@ -106,7 +108,7 @@ impl Master {
 
     pub(crate) fn publish_agents(&mut self) {
         for id in self.agents.touched.take() {
-            // The master may have forgotten the agent since its change.
+            // The master may have forgotten the agent after marking it as changed.
             let Some(agent) = self.agents.get(&id) else { continue };
             let written = agent.written;
             let view = agent.view();
@@ -115,7 +117,7 @@ impl Master {
     }
 
     fn publish_task(&mut self, key: TaskKey) {
-        // A completed task is no longer in the table. Its completion has published its last view.
+        // A completed task is no longer in the table. `Master::complete` has already published the task's last view.
         let Some(framework) = self.frameworks.get(&key.framework) else { return };
         let Some(task) = framework.tasks.get(&key.task) else { return };
         let agent = self.agents.get(&task.agent);

@@ -7,14 +7,14 @@ use std::{
     sync::Arc,
 };
 
-/// The facts about an agent's volumes that its reservations and resources don't show.
+/// The details about an agent's volumes that the agent's reservations and resources do not show.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct VolumeDetails {
     pub unreserved: Vec<Arc<VolumeInfo>>,
     pub removing: Vec<VolumeId>,
-    /// Each volume as its last task described it.
+    /// The description of each volume, taken from the last task that used the volume.
     pub last_uses: BTreeMap<VolumeId, Arc<VolumeInfo>>,
-    /// The volumes that tasks mount without having them among their resources.
+    /// The volumes that a task mounts although they are among the resources of another task in its group.
     pub borrowed: Vec<VolumeId>,
     /// The owner of each reservation.
     pub reserved_by: BTreeMap<ReservationId, Principal>,

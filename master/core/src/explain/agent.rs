@@ -10,7 +10,7 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// A framework's share of an agent.
+/// The resources of one agent that a framework uses or is offered.
 #[derive(Default)]
 struct Share {
     tasks: u32,

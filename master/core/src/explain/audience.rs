@@ -11,7 +11,8 @@ pub enum Audience {
     Viewer,
     /// A caller without the permission `view`, who sees only their own frameworks.
     Owner(Principal),
-    /// A user without the permission `view`, for whom this framework asks. The user sees only this framework.
+    /// A user without the permission `view`, on whose behalf this framework asks for the explanation. The user sees
+    /// only this framework.
     UserOf(FrameworkId),
 }
 
@@ -40,13 +41,14 @@ impl Master {
             .map_or_else(|| "another framework".to_owned(), |name| format!("framework {name} ({id})"))
     }
 
-    /// Names the frameworks that the audience may see, and counts the others.
+    /// Names the frameworks that the audience may see, and adds the number of hidden frameworks.
     pub(super) fn list_for(&self, audience: &Audience, frameworks: &[(&FrameworkId, &Role)]) -> String {
         let mut shown = Vec::new();
         let mut hidden = 0;
         let mut seen = BTreeSet::new();
         for (id, role) in frameworks {
-            // Only viewers see roles, because a shared framework also uses the roles of other users.
+            // Only callers with the permission `view` see roles, because a framework that serves many users also has
+            // other users' roles.
             let role = (*audience == Audience::Viewer).then_some(role);
             if !seen.insert((id, role)) {
                 continue;

@@ -1,4 +1,5 @@
-//! Explains a demand. The explanation names the kept room, the holders of the rest, and when the rest is free.
+//! Explains why a demand waits. The explanation says which resources the master has saved for the demand, which
+//! frameworks hold the missing resources, and when those resources will be free.
 
 use super::{
     Audience, count_of, line,
@@ -26,15 +27,15 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// Explaining a demand may examine every agent. This bounds the product of demands and agents, so an explanation lists
-/// fewer demands on a large cluster.
+/// Limits the number of demands times the number of agents, because explaining one demand may examine every agent. So
+/// an explanation lists fewer demands in a large cluster.
 const STEPS_MAX: usize = 200_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DemandQuery {
     /// The id of a demand that the framework has set.
     Waiting(String),
-    /// The tasks of a dry run.
+    /// Hypothetical tasks that a dry run asks about.
     Planned(Box<Demand>),
 }
 
@@ -42,22 +43,23 @@ pub enum DemandQuery {
 pub struct DemandExplanation {
     /// The demand's id and size.
     pub needs: String,
-    /// Describes the kept room, the holders of the rest, and when enough is free. It is empty if nothing blocks the
-    /// demand.
+    /// Says which resources are saved for the demand, which frameworks hold the missing resources, and when enough will
+    /// be free. The text is empty if nothing blocks the demand.
     pub room: String,
     pub is_held_by_others: bool,
-    /// Whether a rule keeps the tasks from using free room.
+    /// Whether a rule forbids the demand's tasks to use resources that are free.
     pub is_withheld: bool,
-    /// The latest time at which enough room is kept. It is `None` unless the master can promise that time.
+    /// The latest time at which the master will have saved enough resources for the demand. This is `None` unless the
+    /// master can promise such a time.
     pub latest_start: Option<Wall>,
 }
 
 /// The parts of an explanation, in the order in which they are shown.
 #[derive(Default)]
 struct Findings<'a> {
-    /// Describes the room that is kept for the demand, or says why none is kept.
+    /// Describes the resources that the master has saved for the demand, or says why it saves nothing.
     kept: Vec<String>,
-    /// The reasons why the demand may not use free room.
+    /// The reasons why the demand may not use resources that are free.
     rules: Vec<String>,
     holders: Vec<(&'a FrameworkId, &'a Role)>,
     start: Option<Wall>,
@@ -151,8 +153,8 @@ impl Master {
         self.describe_findings(wanted, findings, audience)
     }
 
-    /// Says that the tasks may reclaim room. It returns `None` unless they are within a guarantee, and a holder is
-    /// reclaimable.
+    /// Builds the sentence that says that the master may kill other tasks for the wanted tasks. Returns `None` unless a
+    /// guarantee covers the wanted tasks, and one of the `holders` is in a reclaimable role.
     fn explain_reclaim(&self, wanted: Wanted<'_>, holders: &[(&FrameworkId, &Role)]) -> Option<String> {
         let need = wanted.demand.resources.times(wanted.demand.count);
         let after = |role: &Role| self.roles.get(role).map(|node| node.allocated.plus(&need)).unwrap_or_default();
@@ -227,7 +229,8 @@ impl Master {
         })
     }
 
-    /// Says for which frameworks these earmarks keep room. It returns `None` if they keep nothing.
+    /// Says for which frameworks these earmarks have saved resources. Returns `None` if the earmarks have
+    /// saved nothing.
     pub(super) fn explain_kept<'a>(
         &self,
         earmarks: impl Iterator<Item = &'a Earmark>,
@@ -244,7 +247,7 @@ impl Master {
         })
     }
 
-    /// Says which frameworks have reserved these agents. It returns `None` if none has.
+    /// Says which frameworks have reserved any of `agents` for a period. Returns `None` if no agent is reserved.
     pub(super) fn explain_reserved(&self, agents: &[&Agent], audience: &Audience) -> Option<String> {
         let by: BTreeSet<String> = agents.iter().filter_map(|agent| self.explain_period(agent, audience)).collect();
         let agents = count_of(super::count(agents.iter()));
@@ -258,7 +261,7 @@ impl Master {
     }
 }
 
-/// Rounds a time up to the unit that [`span`] shows. `span` itself rounds down, which would promise too much.
+/// Rounds a time up to the unit that [`span`] shows. `span` itself rounds down, which would promise too early a start.
 fn rounded_up(time: Duration) -> Duration {
     let unit = [86_400, 3600, 60].into_iter().find(|unit| time.as_secs() >= 2 * unit).unwrap_or(1);
     Duration::from_secs(time.as_secs().next_multiple_of(unit))

@@ -1,4 +1,4 @@
-//! Names the holders of resources that others wait for.
+//! Names the frameworks that hold the resources which another framework waits for.
 
 use super::{Audience, line};
 use crate::{Master, frameworks::Framework};
@@ -8,7 +8,8 @@ use std::{cmp::Reverse, time::Duration};
 const HOLDERS_MAX: usize = 3;
 
 impl Master {
-    /// Describes the other frameworks that hold the most resources. It returns `None` if no other framework holds any.
+    /// Describes the frameworks that hold the most resources, apart from the framework `waiting`. Returns `None` if no
+    /// other framework holds any resources.
     pub(super) fn holders(&self, waiting: &FrameworkId, audience: &Audience) -> Option<String> {
         let has = |framework: &Framework| !framework.used.is_empty() || !framework.offered.is_empty();
         let mut holders: Vec<_> = self.frameworks.iter().filter(|(id, other)| *id != waiting && has(other)).collect();
@@ -54,7 +55,7 @@ impl Master {
     }
 }
 
-/// Returns the key by which holders are sorted. CPUs count before memory.
+/// Returns the sort key for a framework that holds resources: first its CPUs, and then its memory.
 fn size(framework: &Framework) -> (Scalar, Scalar) {
     let amount = |name| framework.used.get(&name) + framework.offered.get(&name);
     (amount(ResourceName::Cpus), amount(ResourceName::Mem))

@@ -32,7 +32,7 @@ use std::{
     time::Duration,
 };
 
-/// Counts agents by the reason why a framework is not offered their resources.
+/// Counts the agents that a framework gets no offers of, grouped by the reason.
 #[derive(Debug, Default)]
 struct AgentCounts<'a> {
     agents: u32,
@@ -47,7 +47,8 @@ struct AgentCounts<'a> {
     filtered_until: Option<Monotonic>,
     ignored: u32,
     ignored_until: Option<Monotonic>,
-    /// The hostnames of the agents whose conditions keep some work away.
+    /// For each kind of machine fault (condition) that prevents some tasks, the hostnames of the agents
+    /// with that fault.
     unfit: BTreeMap<ConditionKind, Vec<&'a str>>,
     offerable: u32,
     /// The agents that another framework has reserved.
@@ -198,7 +199,7 @@ impl Master {
         }
     }
 
-    /// Says how much the role may be using on agents that have not returned to this leader.
+    /// Says how much the role may be using on agents that have not registered with this leader yet.
     fn explain_missing(&self) -> String {
         let missing = self.roles.missing();
         if missing.is_empty() {
@@ -335,7 +336,7 @@ impl Master {
     }
 }
 
-/// Names each connected agent that takes no work, together with its condition.
+/// Names each connected agent that can run no tasks because of a machine fault (condition), and names that fault.
 fn list_faults<'a>(agents: impl Iterator<Item = &'a Agent>) -> Option<String> {
     let describe = |agent: &Agent| {
         let condition = proto_types::condition::stopping_all_work(&agent.conditions.present)?;
@@ -353,7 +354,7 @@ fn count_of(agents: u32) -> String {
     wording::count(agents.into(), "agent")
 }
 
-/// Formats the amount of each resource in `asked`, even if it is zero.
+/// Formats `amounts` for each kind of resource that `asked` has. Amounts of zero are shown too.
 fn format_asked(asked: &Quantities, amounts: &Quantities) -> String {
     let amount = |(name, _): &(ResourceName, Scalar)| format!("{name}:{}", amounts.get(name));
     asked.iter().map(amount).collect::<Vec<_>>().join(";")

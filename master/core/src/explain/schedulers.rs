@@ -1,4 +1,5 @@
-//! Explains a framework's schedulers. It names the active one, the standbys, and the last rejected request.
+//! Explains a framework's schedulers. The explanation names the active scheduler, the standbys, and the last request
+//! that the master rejected.
 
 use super::line;
 use crate::{Master, frameworks::Framework, problems::names};
@@ -9,7 +10,8 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// An older rejection is not shown, because it no longer explains why a framework launches nothing.
+/// An explanation shows a rejection for this long. An older rejection no longer explains why a framework
+/// launches nothing.
 const REJECTION_SHOWN_FOR: Duration = Duration::from_secs(600);
 
 impl Master {

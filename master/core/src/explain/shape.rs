@@ -12,7 +12,7 @@ struct Need<'a> {
     resources: &'a Resources,
     amounts: Quantities,
     ports: Ranges,
-    /// The part that names reservations or volumes.
+    /// The needed resources that belong to a reservation or a volume.
     reserved: Resources,
 }
 
@@ -23,7 +23,7 @@ impl Need<'_> {
             && have.contains(&self.reserved)
     }
 
-    /// Describes the amounts of the largest agent for the user.
+    /// Tells the user how much of the needed resources the largest agent has.
     fn compare(&self, largest: &Quantities, free: &str) -> String {
         if self.amounts.is_empty() {
             return format!("no agent has all of these ports {free}");
@@ -68,7 +68,8 @@ impl Master {
         Ok(explanation(reasons))
     }
 
-    /// Says whether the framework may have the room that is free now. It returns `None` if no agent has enough.
+    /// Says whether the framework may use the resources that are free now. Returns `None` if no agent has
+    /// enough free resources.
     fn explain_free(&self, id: &FrameworkId, role: &Role, need: &Need<'_>) -> Option<ReasonLine> {
         let wanted = need.resources;
         let room = self.as_cluster().room(role);
@@ -185,7 +186,7 @@ impl Master {
         self.largest(need, |agent| self.as_cluster().usable_on(agent, &agent.free, id, role))
     }
 
-    /// Finds the agent that comes closest to covering `need`, and returns its amounts of the needed resources.
+    /// Finds the agent that comes closest to covering `need`. Returns how much that agent has of each needed resource.
     fn largest(&self, need: &Quantities, of: impl Fn(&Agent) -> Resources) -> Quantities {
         let connected = self.agents.iter().filter(|(_, agent)| agent.may_be_offered());
         let amounts = connected.map(|(_, agent)| of(agent).quantities());

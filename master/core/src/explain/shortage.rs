@@ -12,10 +12,11 @@ use crate::{
 };
 use proto_types::{AgentId, FrameworkId, Resources, Role, demand::Demand, resources::Quantities, time::Wall};
 
-/// An estimate of the start examines the tasks of at most this many agents.
+/// To estimate a start time, the master examines the tasks of at most this many agents.
 const TIMED_AGENTS_MAX: usize = 256;
 
-/// The tasks that want room. Room counts as free if it is on offer, or is kept for the tasks' own framework.
+/// The tasks that need resources. In this module, resources also count as free if they are on offer, or if they are
+/// earmarked for the framework of these tasks.
 #[derive(Clone, Copy)]
 pub(super) struct Wanted<'a> {
     pub(super) master: &'a Master,
@@ -26,23 +27,24 @@ pub(super) struct Wanted<'a> {
 
 pub(super) struct Shortage<'a> {
     wanted: Wanted<'a>,
-    /// How many tasks have no room.
+    /// How many of the wanted tasks do not fit on any agent.
     pub(super) missing: u32,
-    /// The agents that would take more of the tasks if other tasks ended.
+    /// The agents on which more of the wanted tasks would fit if running tasks ended.
     pub(super) busy: Vec<(&'a AgentId, &'a Agent)>,
-    /// This field and the next two hold the agents with free room that the tasks may not use, by reason.
+    /// The agents whose unused resources are earmarked for other frameworks. The next two fields cover the agents that
+    /// another framework has reserved, and the agents that keep resources free for other roles' guarantees.
     kept: Vec<&'a AgentId>,
     reserved: Vec<&'a Agent>,
     guaranteed: u32,
 }
 
 impl<'a> Wanted<'a> {
-    /// Lists the active agents that are large enough, and that the demand admits.
+    /// Lists the active agents that are large enough for one task, and that the demand accepts.
     pub(super) fn agents(self) -> impl Iterator<Item = (&'a AgentId, &'a Agent)> {
         self.master.agents.starting_at(0).filter(move |(id, agent)| agent.may_be_offered() && self.suits(id, agent))
     }
 
-    /// Describes the conditions of the agents that would otherwise suit the tasks.
+    /// Describes the machine faults (conditions) of the agents that could run the tasks if they had no fault.
     pub(super) fn faults(self) -> Option<String> {
         let inactive = self.master.agents.iter().filter(|(id, agent)| !agent.may_be_offered() && self.suits(id, agent));
         list_faults(inactive.map(|(_, agent)| agent))
@@ -52,7 +54,8 @@ impl<'a> Wanted<'a> {
         suits(self.master.as_cluster(), self.framework, self.role, self.demand, id, agent)
     }
 
-    /// Computes the shortage, or returns `None` if the first `agents_max` agents have room for `tasks` tasks.
+    /// Computes what the wanted tasks lack. Returns `None` if `tasks` tasks fit on the first `agents_max`
+    /// suitable agents.
     pub(super) fn shortage(self, tasks: u32, agents_max: usize) -> Option<Shortage<'a>> {
         let busy = Vec::new();
         let kept = Vec::new();
@@ -75,8 +78,9 @@ impl<'a> Wanted<'a> {
         agent.keepable(resources, self.role).quantities()
     }
 
-    /// Computes the part of an agent's `room` that other roles' guarantees need. It includes the guarantees that are
-    /// placed on this agent, and those for which no other agent has free room.
+    /// Computes how much of the resources `room` on this agent must stay free for other roles' guarantees. This
+    /// includes the guarantees that the planner has assigned to this agent. It also includes any guarantees that the
+    /// free resources of all other agents cannot cover.
     fn guaranteed_on(self, agent: &Agent, room: &Resources) -> Quantities {
         let Master { roles, agents, .. } = self.master;
         if !roles.has_guarantees() {
@@ -89,7 +93,7 @@ impl<'a> Wanted<'a> {
             None => agent.unused.minus(&agent.without_guarantees(agent.unused.clone(), self.role)).quantities(),
         };
         let needed = placed.plus(&roles.withheld_from(self.role).minus(&elsewhere).minus(&placed));
-        // Guarantees take no reserved resources.
+        // The result is limited to the unreserved part of `room`, because guarantees never take reserved resources.
         needed.minus(&needed.minus(&room.unreserved().quantities()))
     }
 
@@ -102,8 +106,8 @@ impl<'a> Wanted<'a> {
             .filter(move |earmark| earmark.framework != *self.framework)
     }
 
-    /// Lists the times at which ending tasks make room on an agent, each with the number of further tasks that fit
-    /// then.
+    /// Lists the times at which running tasks on the agent will end. Each time is paired with how many more of the
+    /// wanted tasks fit on the agent from then on.
     fn gains(self, id: &AgentId, agent: &Agent) -> Vec<(Wall, u32)> {
         let earlier = self
             .earmarks_of_others(id)
@@ -129,7 +133,8 @@ impl<'a> Wanted<'a> {
 impl<'a> Shortage<'a> {
     fn add(&mut self, id: &'a AgentId, agent: &'a Agent) {
         let wanted = self.wanted;
-        // The explanation of the framework names closed partitions.
+        // Skip an agent in a partition that is closed to the user. The framework's explanation already
+        // names such partitions.
         if wanted.master.budgets.closed_partition(wanted.framework, agent).is_some() {
             return;
         }
@@ -152,7 +157,7 @@ impl<'a> Shortage<'a> {
         }
     }
 
-    /// Says why the tasks may not use free room.
+    /// Says why the wanted tasks may not use resources that are free.
     pub(super) fn rules(&self, audience: &Audience) -> Vec<String> {
         let master = self.wanted.master;
         let kept = master.explain_kept(self.kept.iter().flat_map(|id| self.wanted.earmarks_of_others(id)), audience);
@@ -162,8 +167,8 @@ impl<'a> Shortage<'a> {
         kept.map(|line| line.message).into_iter().chain(guaranteed).chain(reserved).collect()
     }
 
-    /// Returns the latest time at which all tasks have room, unless other work takes it. It returns `None` if the time
-    /// limits of the running tasks do not tell.
+    /// Returns the latest time at which all wanted tasks will fit, unless other work takes the resources first. Returns
+    /// `None` if the time limits of the running tasks do not determine such a time.
     pub(super) fn end(&self) -> Option<Wall> {
         let agents = self.busy.iter().take(TIMED_AGENTS_MAX);
         let mut gains: Vec<_> = agents.flat_map(|(id, agent)| self.wanted.gains(id, agent)).collect();

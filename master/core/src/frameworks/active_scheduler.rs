@@ -1,4 +1,5 @@
-//! Decides which scheduler of a framework is the active one. Of two with the same incarnation, the later one wins.
+//! Decides which scheduler of a framework is the active one. If two schedulers have the same incarnation number, the
+//! scheduler that first subscribed later wins.
 
 use crate::state::ids::number_of;
 use proto_types::{
@@ -6,7 +7,8 @@ use proto_types::{
     scheduling::{Resume, Subscribe},
 };
 
-/// The epoch and the number of a session. Later sessions are greater, also across terms.
+/// The epoch and the number of a session. A later session compares as greater, even if the sessions are
+/// from different terms.
 type SessionOrder = (Epoch, u64);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,13 +20,13 @@ pub(crate) struct ActiveScheduler {
     resumed: Option<SessionOrder>,
 }
 
-/// How a subscriber relates to the active scheduler of the same incarnation.
+/// How a subscribing scheduler relates to the framework's active scheduler, when both have the same incarnation number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Subscriber {
     Active,
     /// The subscriber is newer than the active scheduler, and takes over.
     Later,
-    /// The subscriber has already been replaced.
+    /// Another scheduler has already replaced the subscriber.
     Earlier,
 }
 

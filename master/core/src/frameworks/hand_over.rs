@@ -17,8 +17,8 @@ impl Master {
         Ok(())
     }
 
-    /// Hands a framework over at its owner's request. The new owner must have agreed, because a scheduler trusts the
-    /// state that it finds under its name.
+    /// Gives a framework to another user at the request of its current owner. The new owner must have agreed first,
+    /// because the new owner's schedulers will trust the stored state that they find under the framework's name.
     pub(crate) fn hand_over_own_framework(
         &mut self,
         id: &FrameworkId,
@@ -66,7 +66,8 @@ impl Master {
         Ok(written.max(self.hand_over_reservations(|reserved| reserved.framework.as_ref() == Some(id), to)))
     }
 
-    /// Hands over all frameworks and reservations of a user, or none.
+    /// Gives all frameworks and reservations of the user `from` to the user `to`. If one framework cannot be handed
+    /// over, nothing changes.
     pub(crate) fn hand_over_all(&mut self, from: &Principal, to: &Principal) -> Result<Option<LogIndex>, Refusal> {
         let owned = self.frameworks.iter().filter(|(_, framework)| !framework.removed && framework.principal == *from);
         let ids: Vec<FrameworkId> = owned.map(|(id, _)| id.clone()).collect();

@@ -43,21 +43,23 @@ use std::{
 #[derive(Debug, Default)]
 pub(crate) struct Frameworks {
     by_id: Table<FrameworkId, Framework>,
-    /// For each agent, the frameworks whose records may refer to it.
+    /// For each agent, the frameworks whose records may mention that agent.
     by_agent: BTreeMap<AgentId, BTreeSet<FrameworkId>>,
     pub(crate) connections: BTreeMap<ConnectionId, FrameworkId>,
     standby_connections: BTreeMap<ConnectionId, FrameworkId>,
-    /// Until this time, the master expects the previous leader's schedulers to return.
+    /// Until this time, the master waits for the schedulers that were connected to the previous leader to
+    /// subscribe again.
     pub(crate) expected_until: Option<Monotonic>,
     /// Whether the log still has entries of a named framework that was removed.
     pub(crate) has_removed_state: bool,
     sessions: Map<SessionId, FrameworkId>,
-    /// The sessions of schedulers that were replaced while connected. Their calls are refused as superseded.
+    /// The sessions of schedulers that another scheduler replaced while they were connected. The master refuses calls
+    /// in these sessions as superseded.
     superseded: Superseded,
     name_ranks: name_ranks::NameRanks,
-    /// The frameworks that may take offers that they could not take in the last round.
+    /// The frameworks that may be able to take offers now which they could not take in the last allocation round.
     pub(crate) dirty: BTreeSet<FrameworkId>,
-    /// The frameworks that have or had demands with a period.
+    /// The frameworks that have, or once had, a demand that reserves agents for a period.
     pub(crate) with_periods: BTreeSet<FrameworkId>,
     pub(crate) touched: Touched<FrameworkId>,
     pub(crate) touched_tasks: Touched<TaskKey>,
@@ -68,34 +70,35 @@ pub(crate) struct Framework {
     pub(crate) info: Arc<FrameworkInfo>,
     pub(crate) incarnation: u64,
     pub(crate) principal: Principal,
-    /// The user from whom an operator has taken the framework over. That user may take it back.
+    /// The user who owned the framework before an operator took it over. This user may take the framework back.
     pub(crate) first_owner: Option<Principal>,
-    /// The users who have agreed in this term to take the framework over from its owner.
+    /// The users who have agreed, during this term, to become the framework's new owner.
     accepted_by: BTreeSet<Principal>,
     /// The principal that subscribed last. Only that principal may make calls in the session.
     pub(crate) subscriber: Principal,
     pub(crate) registered: Wall,
-    /// The last log entry about the framework. Events for its scheduler wait until that entry is stored.
+    /// The last log entry about the framework. Events for the framework's scheduler wait until that entry is stored.
     pub(crate) written: Option<LogIndex>,
     pub(crate) session: Option<Session>,
     /// This is `None` until a scheduler subscribes in this term.
     pub(crate) active_scheduler: Option<ActiveScheduler>,
-    /// This is only set for a framework with a lasting name.
+    /// This is only set for a named framework, which schedulers find by its lasting name instead of by its id.
     pub(crate) named: Option<Box<Named>>,
     /// See [`FrameworkView::name_rank`].
     name_rank: u64,
-    /// Whether a scheduler was connected to the previous leader, and still has time to reach this one.
+    /// Whether the framework's scheduler was connected to the previous leader, and still has time to
+    /// subscribe with this leader.
     pub(crate) is_expected: bool,
-    /// The last times at which a new scheduler superseded a connected one, the earliest first.
+    /// The most recent times at which a new scheduler replaced a connected scheduler, in chronological order.
     pub(crate) takeovers: Vec<Wall>,
     /// Whether the framework has made a reservation, as far as this leader knows.
     pub(crate) has_reserved: bool,
     pub(crate) last_rejection: Option<RejectedRequest>,
-    /// Whether a scheduler has reconciled all tasks in this term. If so, it gets updates for the tasks of agents that
-    /// return later.
+    /// Whether the framework has reconciled all its tasks in this term. If so, the master sends it an update for each
+    /// further task that an agent reports later.
     pub(crate) has_reconciled_all: bool,
     pub(crate) expiry: ExpiryBackoff,
-    /// The framework's demands that have a period.
+    /// The framework's demands that reserve whole agents for a period.
     pub(crate) periods: Vec<Demand>,
     pub(crate) waits: Arc<Waits>,
     /// The number of consecutive acceptances in which every task was rejected.
@@ -106,32 +109,35 @@ pub(crate) struct Framework {
     pub(crate) small_offers: bool,
     pub(crate) offered_reservations: crate::agents::reservation_owners::OfferedReservations,
     pub(crate) suppressed: OrdSet<Role>,
-    /// The tasks are boxed, because each insertion or removal moves the neighbours in the tree.
+    /// The tasks are boxed, because each insertion or removal in a `BTreeMap` moves the neighbouring values.
     pub(crate) tasks: BTreeMap<TaskId, Box<Task>>,
-    /// The ended and acknowledged tasks, the oldest first.
+    /// The tasks that have ended and whose terminal updates are acknowledged, the oldest first.
     pub(crate) completed: VecDeque<TaskId>,
     /// The last view of each task in `completed`.
     pub(crate) completed_views: BTreeMap<TaskId, Arc<TaskView>>,
-    /// The agents that have run the framework's tasks or executors in this term. They are told when the framework is
-    /// removed.
+    /// The agents that have run the framework's tasks or executors in this term. The master tells these agents when it
+    /// removes the framework.
     pub(crate) agents: BTreeSet<AgentId>,
     /// The agents under which [`Frameworks::by_agent`] lists the framework.
     listed_on: BTreeSet<AgentId>,
     pub(crate) offers: BTreeSet<OfferId>,
     /// The offers of the present round that have not been sent yet.
     pub(crate) batch: Batch,
-    /// The agents and roles for which the framework has filters. With this index, a revive need not visit all agents.
+    /// The agents and roles for which the framework has filters. With this index, a Revive call need not
+    /// visit all agents.
     pub(crate) filtered: Set<(AgentId, Role)>,
     pub(crate) used: Quantities,
     pub(crate) offered: Quantities,
     pub(crate) verdict_cache: VerdictCache,
     /// The number of updates that were sent and are not acknowledged yet.
     pub(crate) in_flight: u32,
-    /// The tasks with updates that have not been sent yet, because the scheduler is away or has no credit.
+    /// The tasks with updates that the master has not sent yet, because the scheduler is disconnected or has too many
+    /// unacknowledged updates.
     pub(crate) backlog: BTreeSet<TaskId>,
     pub(crate) away: Option<FailoverTimeout>,
     pub(crate) heartbeat: Option<TimerKey>,
-    /// Whether the framework was removed. Its record stays until its tasks have ended.
+    /// Whether the framework was removed. The master keeps a removed framework's record until the
+    /// framework's tasks have ended.
     pub(crate) removed: bool,
     /// The number of tasks that use resources.
     pub(crate) active_tasks: u32,
@@ -141,7 +147,7 @@ pub(crate) struct Framework {
     pub(crate) lost_tasks: u32,
 }
 
-/// A launch or a reservation that the master has rejected, for `proffer why`.
+/// A launch or a reservation that the master has rejected. `proffer why` shows it.
 #[derive(Debug)]
 pub(crate) struct RejectedRequest {
     pub(crate) at: Monotonic,
@@ -149,7 +155,7 @@ pub(crate) struct RejectedRequest {
     pub(crate) reason: String,
 }
 
-/// The running failover timeout of a framework that has no scheduler.
+/// The failover timeout that is counting down while a framework has no scheduler.
 #[derive(Debug)]
 pub(crate) struct FailoverTimeout {
     pub(crate) deadline: Monotonic,
@@ -165,7 +171,7 @@ const SUPERSEDED_MAX: usize = 1000;
 /// The latest sessions of schedulers that were replaced.
 #[derive(Debug, Default)]
 struct Superseded {
-    /// The framework and the incarnation of each session.
+    /// For each session, the framework's id and the incarnation number of the replaced scheduler.
     by_session: BTreeMap<SessionId, (FrameworkId, u64)>,
     order: VecDeque<SessionId>,
 }
@@ -323,20 +329,22 @@ impl Frameworks {
         self.by_id.select(handle);
     }
 
-    /// Returns the framework for a change, and marks it so that its new view is published.
+    /// Returns a mutable reference to the framework, and marks the framework so that the master publishes a new
+    /// `FrameworkView`.
     pub(crate) fn change(&mut self, id: &FrameworkId) -> Option<&mut Framework> {
         let framework = self.by_id.get_mut(id)?;
         self.touched.insert(id.clone());
         Some(framework)
     }
 
-    /// Returns the framework for a change that does not affect its view.
+    /// Returns a mutable reference to the framework. Use this only for changes that do not affect the published
+    /// `FrameworkView`.
     pub(crate) fn change_unseen(&mut self, id: &FrameworkId) -> Option<&mut Framework> {
         self.by_id.get_mut(id)
     }
 
-    /// Returns the framework for a change that refers to an agent. [`Frameworks::forget_agent`] later removes the
-    /// reference.
+    /// Like `change`, but for a change that stores the id of `agent` in the framework's record.
+    /// [`Frameworks::forget_agent`] can then find the framework and remove that id.
     pub(crate) fn change_on(&mut self, id: &FrameworkId, agent: &AgentId) -> Option<&mut Framework> {
         if self.by_id.get_mut(id)?.listed_on.insert(agent.clone()) {
             self.by_agent.entry(agent.clone()).or_default().insert(id.clone());
@@ -359,7 +367,7 @@ impl Frameworks {
         self.sessions.get(session)
     }
 
-    /// Replaces the framework's session. Calls in the old session are stale from now on.
+    /// Replaces the framework's session. From now on, the master refuses calls in the old session as stale.
     pub(crate) fn set_session(&mut self, id: &FrameworkId, session: Option<Session>) {
         let Some(framework) = self.by_id.get_mut(id) else { return };
         if let Some(new) = &session {
@@ -371,7 +379,8 @@ impl Frameworks {
         self.touched.insert(id.clone());
     }
 
-    /// Remembers that the framework's connected scheduler, which has this incarnation, is being replaced.
+    /// Records that a new scheduler is replacing the framework's connected scheduler. `incarnation` belongs to the
+    /// replaced scheduler.
     pub(crate) fn supersede_session(&mut self, id: &FrameworkId, incarnation: u64) {
         let session = self.by_id.get(id).and_then(|framework| framework.session.as_ref());
         if let Some(session) = session.filter(|session| session.connection.is_some()) {
@@ -379,7 +388,8 @@ impl Frameworks {
         }
     }
 
-    /// Returns the framework and the incarnation of a replaced scheduler's session.
+    /// If the session belonged to a replaced scheduler, this returns the framework and that scheduler's
+    /// incarnation number.
     pub(crate) fn by_superseded_session(&self, session: &SessionId) -> Option<(&Framework, u64)> {
         let (framework, incarnation) = self.superseded.by_session.get(session)?;
         Some((self.by_id.get(framework)?, *incarnation))

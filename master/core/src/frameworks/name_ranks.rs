@@ -1,7 +1,8 @@
-//! Records in which order owners have taken their frameworks' names. DNS gives a name to the earliest owner.
+//! Records the order in which owners began to use each framework name. If several owners use one name, DNS gives the
+//! name to the earliest owner.
 //!
-//! The order comes from the registry, and a snapshot keeps it. Registration times would be wrong, because an old
-//! framework can take another name, and a scheduler can restart with a new id.
+//! The order follows the order of the registry's entries, and a snapshot preserves it. Registration times would give
+//! the wrong order, because an old framework can change its name, and a scheduler can restart with a new framework id.
 
 use super::{Framework, Frameworks, named::is_same_owner};
 use proto_types::{FrameworkId, Principal};
@@ -9,13 +10,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Default)]
 pub(super) struct NameRanks {
-    /// Each name has one claim for each owner who uses it.
+    /// For each framework name, one claim for each owner who uses the name.
     claims: BTreeMap<String, Vec<Claim>>,
     names: BTreeMap<FrameworkId, String>,
     last_rank: u64,
 }
 
-/// One owner's frameworks with the same name. The claim lasts as long as any of these frameworks.
+/// One owner's use of one framework name. The claim lasts while the owner has at least one framework with that name.
 #[derive(Debug)]
 struct Claim {
     owner: Principal,
@@ -24,7 +25,8 @@ struct Claim {
 }
 
 impl NameRanks {
-    /// Removes a framework from its claim. If that ends the claim, it returns the claim's name and rank.
+    /// Removes a framework from its owner's claim on a name. If no framework is left in the claim, this removes the
+    /// claim and returns its name and rank.
     fn leave(&mut self, id: &FrameworkId) -> Option<(String, u64)> {
         let name = self.names.remove(id)?;
         let claims = self.claims.get_mut(&name)?;
@@ -40,8 +42,9 @@ impl NameRanks {
         Some((name, rank))
     }
 
-    /// Adds a framework to its owner's claim on the name. `kept` is the framework's earlier rank, for example before a
-    /// hand-over. Returns a rank, and the frameworks that get it.
+    /// Adds a framework to its owner's claim on the name. `kept` is a rank that the framework already had,
+    /// for example before it got a new owner. Returns the claim's rank, and the frameworks whose rank the
+    /// caller must set to that value.
     fn join(&mut self, id: &FrameworkId, name: &str, owner: &Principal, kept: Option<u64>) -> (u64, Vec<FrameworkId>) {
         self.names.insert(id.clone(), name.to_owned());
         self.last_rank += 1;
@@ -61,7 +64,7 @@ impl NameRanks {
 }
 
 impl Frameworks {
-    /// Call this after a framework is stored, renamed, handed over or removed.
+    /// Updates the framework's `name_rank`. Call this after a framework is stored, renamed, handed over or removed.
     pub(crate) fn update_name_rank(&mut self, id: &FrameworkId) {
         let ended = self.name_ranks.leave(id);
         let Some(framework) = self.by_id.get(id).filter(|framework| !framework.removed) else { return };
@@ -74,7 +77,8 @@ impl Frameworks {
         }
     }
 
-    /// Lists the frameworks that are not removed. Replaying them in this order restores the order of their ranks.
+    /// Lists the frameworks that are not removed, sorted by `name_rank`. A new leader that replays the frameworks in
+    /// this order gets ranks in the same order.
     pub(crate) fn by_name_rank(&self) -> Vec<(&FrameworkId, &Framework)> {
         let mut frameworks: Vec<_> = self.iter().filter(|(_, framework)| !framework.removed).collect();
         frameworks.sort_by_key(|(id, framework)| (framework.name_rank, *id));

@@ -1,4 +1,5 @@
-//! Frameworks with a lasting name: finds or creates them, and decides which of their schedulers is the active one.
+//! Handles named frameworks, which schedulers find by a lasting name instead of by an id. This module finds or creates
+//! such a framework, and decides which of its schedulers is the active one.
 
 use super::{Framework, standbys::Standby, stored_state::StoredState};
 use crate::{Body, ConnectionId, Master};
@@ -14,9 +15,11 @@ use std::sync::Arc;
 /// The additional state of a framework with a lasting name.
 #[derive(Debug, Default)]
 pub(crate) struct Named {
-    /// The last active scheduler. Only that scheduler may return without reading the state again.
+    /// The scheduler that was active most recently. Only this scheduler may reconnect without reading the
+    /// stored state again.
     scheduler: Option<SchedulerId>,
-    /// The version of the state when `scheduler` took over. It is 0 if a snapshot has replaced that part of the log.
+    /// The version of the stored state when `scheduler` became active. This is 0 if a snapshot has replaced the log
+    /// entries from that time.
     first_version: u64,
     /// When `scheduler` last subscribed or made a call.
     heard: Monotonic,
@@ -31,15 +34,17 @@ enum Verdict {
     Returns,
     TakesOver,
     Waits,
-    /// The scheduler's copy of the state is outdated, so the master closes its stream with this message.
+    /// The scheduler's copy of the stored state is outdated, so the master closes the scheduler's stream
+    /// with this message.
     IsFenced(&'static str),
 }
 
 const TAKEN_OVER: &str = "another scheduler of this framework has become the active one";
 const RESTORED: &str = "the stored state is older than this scheduler's last write, because a backup was restored";
 
-/// Whether two principals share their lasting names. All services do, because each instance of a service has its own
-/// principal. All callers without a credential do too, because they can claim any name.
+/// Whether two principals count as one owner when the master looks up a framework by name. All services count as one
+/// owner, because each instance of a service has a different principal. All callers without a credential also count as
+/// one owner, because such a caller can claim to be anybody.
 pub(super) fn is_same_owner(left: &Principal, right: &Principal) -> bool {
     left == right || (left.is_service() && right.is_service()) || !(left.is_verified() || right.is_verified())
 }
@@ -50,9 +55,9 @@ impl Named {
         self.first_version = self.state.version();
     }
 
-    /// Whether another scheduler has written since the recorded scheduler saw version `known`. This can happen because
-    /// a delayed subscription can make a replaced scheduler the recorded one again. A scheduler may be one version
-    /// behind, because the answer to its own last write may have been lost.
+    /// Whether another scheduler has written to the stored state since `self.scheduler` saw version `known`. This can
+    /// happen because a delayed subscription can make a replaced scheduler the active one again. Being one version
+    /// behind does not prove another writer, because the answer to the scheduler's own last write may have been lost.
     fn has_other_writes_after(&self, known: u64) -> bool {
         known < self.first_version || known < self.state.version().saturating_sub(1)
     }
@@ -152,8 +157,9 @@ impl Master {
         }
     }
 
-    /// Creates a named framework. It fails if a framework from before the cluster was secured has the name. That one
-    /// may be the caller's, and a new one would start without its state.
+    /// Creates a named framework. Fails if a framework without an owner has the same name. Such a framework dates from
+    /// before the cluster required credentials, and may really belong to the caller. A new framework would then start
+    /// without the caller's stored state.
     fn create_named(&mut self, principal: &Principal, request: &Subscribe) -> Result<FrameworkId, Refusal> {
         let name = &request.framework.name;
         if let Some(id) = self.named_framework(&Principal::anonymous(), name) {
@@ -192,8 +198,8 @@ impl Master {
         framework.written = Some(self.out.append(&framework.principal, named.fact(id)));
     }
 
-    /// Makes this scheduler the active one. The change is stored before either scheduler hears of it, so no later
-    /// leader lets the replaced scheduler return.
+    /// Makes this scheduler the active one. The master stores the change before it tells the new or the replaced
+    /// scheduler, so no later leader lets the replaced scheduler reconnect.
     pub(super) fn take_over_named(
         &mut self,
         id: &FrameworkId,

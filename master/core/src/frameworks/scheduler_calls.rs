@@ -1,4 +1,5 @@
-//! Checks the session of a scheduler's call and dispatches it. Handles decline, revive, suppress and kill.
+//! Checks the session of a scheduler's call, and dispatches the call. This module itself handles Decline, Revive,
+//! Suppress and Kill.
 
 use super::subscribe::validate;
 use crate::{
@@ -43,7 +44,7 @@ impl Master {
             self.out.reply(written.max(self.last_removal), call, reply);
             return;
         };
-        // Session ids can be guessed, so the caller must also be the subscriber.
+        // Session ids can be guessed, so the caller must also be the principal that opened the session.
         let is_foreign = |owner: &Principal| owner != principal && (owner.is_verified() || principal.is_verified());
         if self.frameworks.get(&id).is_some_and(|framework| is_foreign(&framework.subscriber)) {
             let refusal = Refusal::Unauthorized(format!("session {session} does not belong to {principal}"));
@@ -222,8 +223,8 @@ impl Master {
         }
     }
 
-    /// Removes the framework's filters for these roles, or for all roles. The allocator only notices this when the
-    /// framework is activated.
+    /// Removes the framework's filters for `roles`, or for all roles if `roles` is `None`. The allocator ignores the
+    /// removal until the master calls `activate` for the framework.
     pub(crate) fn clear_filters(&mut self, id: &FrameworkId, roles: Option<&BTreeSet<Role>>) {
         let Some(framework) = self.frameworks.change(id) else { return };
         let (cleared, kept) = std::mem::take(&mut framework.filtered)
@@ -239,7 +240,7 @@ impl Master {
         }
     }
 
-    /// Removes all filters on an agent, because its resources or conditions may have changed.
+    /// Removes all filters on an agent, because the agent's resources or conditions may have changed.
     pub(crate) fn clear_agent_filters(&mut self, id: &AgentId) {
         self.forget_refusals(id);
         let Some(agent) = self.agents.change(id) else { return };
@@ -273,7 +274,8 @@ impl Master {
         Ok(Reply::Done)
     }
 
-    /// Checks that the framework has these roles. An empty list stands for all its roles.
+    /// Checks that the framework has all of `roles`, and returns them. If `roles` is empty, returns all of the
+    /// framework's roles.
     fn own_roles(&self, id: &FrameworkId, roles: Vec<Role>) -> Result<BTreeSet<Role>, Refusal> {
         let own: BTreeSet<Role> = self.frameworks.get(id).iter().flat_map(|found| &found.info.roles).cloned().collect();
         if roles.is_empty() {
@@ -303,7 +305,7 @@ impl Master {
         self.answer_all(id, &unknown)
     }
 
-    /// Tells agents to kill these tasks. An agent that is away gets the kills when it registers again.
+    /// Tells agents to kill these tasks. A disconnected agent gets the kills when it registers again.
     pub(crate) fn kill(&mut self, keys: Vec<TaskKey>, policy: KillPolicy) {
         let mut by_agent: BTreeMap<(AgentId, FrameworkId, bool), Vec<TaskId>> = BTreeMap::new();
         for key in keys {

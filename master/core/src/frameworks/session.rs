@@ -1,4 +1,5 @@
-//! A scheduler's session. It numbers the events, and keeps the latest ones so that a broken stream can resume.
+//! A scheduler's session. The session numbers the events, and buffers the latest events so that the scheduler can
+//! resume a broken stream.
 
 use crate::{effect::LogIndex, input::ConnectionId};
 use proto_types::{
@@ -8,8 +9,8 @@ use proto_types::{
 };
 use std::{collections::VecDeque, sync::Arc};
 
-/// The maximum size of a session's kept events. With less, fewer broken streams could resume. With more, frameworks
-/// whose schedulers are away would use too much memory.
+/// The maximum total size of a session's buffered events. With a smaller buffer, fewer broken streams could resume.
+/// With a larger buffer, frameworks with disconnected schedulers would use too much memory.
 const BUFFER_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 #[derive(Debug)]
@@ -24,7 +25,7 @@ pub(crate) struct Session {
     ring_weight: usize,
 }
 
-/// An event that a broken stream may have missed.
+/// A buffered event, which the master can send again if the scheduler has missed it.
 #[derive(Debug, Clone)]
 pub(crate) struct BufferedEvent {
     /// The event must wait until this log entry is stored.
@@ -37,7 +38,8 @@ impl Session {
         Self { id, connection: Some(connection), epoch, last: 0, ring: VecDeque::new(), ring_max, ring_weight: 0 }
     }
 
-    /// Numbers an event, and keeps it together with the log entry that it must wait for.
+    /// Gives an event the next number, and buffers the event. `after` is the log entry that must be stored before the
+    /// event is sent.
     pub(crate) fn number(&mut self, after: Option<LogIndex>, event: Event) -> Arc<NumberedEvent> {
         self.last += 1;
         let numbered = Arc::new(NumberedEvent { number: self.last, epoch: self.epoch, event });
@@ -53,7 +55,7 @@ impl Session {
         numbered
     }
 
-    /// Wraps an event that gets no number of its own, such as a heartbeat. It repeats the given number.
+    /// Wraps an event that does not advance the numbering, such as a heartbeat. The event carries the given `number`.
     pub(crate) fn unnumbered(&self, number: u64, event: Event) -> Arc<NumberedEvent> {
         Arc::new(NumberedEvent { number, epoch: self.epoch, event })
     }
@@ -62,7 +64,8 @@ impl Session {
         self.last
     }
 
-    /// Returns the events after this number. It returns `None` if some are forgotten, or if the number is too high.
+    /// Returns the events with numbers above `number`. Returns `None` if the buffer no longer has all of those events,
+    /// or if `number` is higher than the last event's number.
     pub(crate) fn after(&self, number: u64) -> Option<Vec<BufferedEvent>> {
         let oldest = self.last - self.ring.len() as u64;
         if number < oldest || number > self.last {

@@ -1,4 +1,5 @@
-//! Standbys are schedulers that wait until the active scheduler of their named framework ends or falls silent.
+//! Handles standbys. A standby is a scheduler of a named framework that waits until the framework's active scheduler
+//! ends or stops making calls.
 
 use crate::{Body, ConnectionId, Master};
 use proto_types::{
@@ -50,7 +51,8 @@ impl Master {
         self.send_standby_heartbeats(id);
     }
 
-    /// Closes the old stream of a standby that subscribes again before the master has noticed that stream's end.
+    /// Closes a standby's old stream. A standby can subscribe again before the master has noticed that the
+    /// old stream is broken.
     pub(super) fn replace_earlier_standby(&mut self, id: &FrameworkId, request: &Subscribe) {
         for earlier in self.take_standbys(id, |standby| standby.request.scheduler == request.scheduler) {
             let message = "this scheduler opened another stream";
@@ -71,8 +73,9 @@ impl Master {
         }
     }
 
-    /// Lets a standby take over if the framework has no live scheduler, and returns whether one did. The latest standby
-    /// is chosen, because it is the likeliest to be alive, and has the new version during an update.
+    /// Makes a standby the active scheduler if the framework has no live scheduler. Returns whether a standby took
+    /// over. The standby that subscribed last wins, because it is the most likely to be alive, and because it runs the
+    /// new software version during an update.
     pub(super) fn promote_standby(&mut self, id: &FrameworkId) -> bool {
         let vacant = self.frameworks.get(id).filter(|framework| framework.is_vacant(self.now.monotonic));
         let latest = vacant.and_then(|framework| Some(framework.named.as_ref()?.standbys.last()?.connection));
@@ -83,7 +86,8 @@ impl Master {
         true
     }
 
-    /// Replaces schedulers that are silent or have not returned to this leader, and sends the standbys' heartbeats.
+    /// Lets standbys replace active schedulers that have stopped making calls or have not subscribed with this leader.
+    /// Also sends heartbeats to the standbys.
     pub(crate) fn review_schedulers(&mut self) {
         if self.frameworks.expected_until.take_if(|until| *until <= self.now.monotonic).is_some() {
             let missing = self.frameworks.iter().filter(|(_, framework)| framework.is_expected);
@@ -101,8 +105,8 @@ impl Master {
         }
     }
 
-    /// Restarts the schedulers' timeouts after this master has stalled. Silence during the stall says nothing about
-    /// them.
+    /// Restarts the schedulers' timeouts after this master has stalled. The master could not receive calls during the
+    /// stall, so it must not count that time against the schedulers.
     pub(crate) fn restart_scheduler_clocks(&mut self) {
         if let Some(until) = &mut self.frameworks.expected_until {
             *until = self.now.monotonic + SILENCE_TIMEOUT;

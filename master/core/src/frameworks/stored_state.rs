@@ -1,4 +1,4 @@
-//! The keys and values of named frameworks, and their share of the store.
+//! Stores keys and values for named frameworks, and tracks how much of the store's budget each owner uses.
 
 use super::Framework;
 use crate::{ConnectionId, LogIndex, Master};
@@ -14,8 +14,8 @@ pub(crate) struct StoredState {
     entries: Entries,
     /// The number of writes so far.
     version: u64,
-    /// The log entry of the last write in this term. It is separate from `Framework::written`, so that offers and
-    /// updates do not wait for it.
+    /// The log entry of the last write to the state in this term. This field is separate from `Framework::written`, so
+    /// that offers and updates do not wait for writes to the state.
     written: Option<LogIndex>,
 }
 
@@ -33,7 +33,7 @@ impl StoredState {
         self.entries.apply(changes);
     }
 
-    /// Lists the facts that rebuild this state.
+    /// Lists the log entries from which a new leader can rebuild this state.
     pub(crate) fn facts(&self, id: &FrameworkId) -> impl Iterator<Item = Fact> {
         facts(id, self.version, self.entries.to_changes())
     }
@@ -43,7 +43,7 @@ fn facts(id: &FrameworkId, version: u64, changes: Changes) -> impl Iterator<Item
     changes.into_parts().into_iter().map(move |changes| Fact::StateWritten { framework: id.clone(), version, changes })
 }
 
-/// Returns the name under which the store counts the state of this principal's frameworks.
+/// Returns the owner name under which `StoreUsage` counts the stored state of this principal's frameworks.
 pub(crate) fn store_owner(principal: &Principal) -> &str {
     principal.user().unwrap_or_default()
 }
@@ -55,7 +55,7 @@ impl Framework {
 }
 
 impl Master {
-    /// Applies a scheduler's write to its stored state. Returns the log entry that the reply must wait for.
+    /// Applies a scheduler's write to the framework's stored state. Returns the log entry that the reply must wait for.
     pub(super) fn write_state(
         &mut self,
         id: &FrameworkId,
@@ -85,7 +85,8 @@ impl Master {
             self.store_usage.admit(owner, after - before).map_err(|full| Refusal::Conflict(full.to_string()))?;
         }
         self.store_usage.change(owner, before, after, self.now.wall);
-        // The facts of one input reach the log in one atomic batch.
+        // A write may need several log entries. It is still atomic, because the log stores all entries from one input
+        // in one atomic batch.
         for fact in facts(id, version, changes.clone()) {
             state.written = Some(self.out.append(principal, fact));
         }
@@ -93,8 +94,8 @@ impl Master {
         Ok(state.written)
     }
 
-    /// Sends the stored state to a new active scheduler. The log entry that records this scheduler follows every write,
-    /// so the events only wait for that entry.
+    /// Sends the stored state to a scheduler that has just become active. The events wait only for the log entry that
+    /// made this scheduler active, because that entry comes after every write to the state.
     pub(super) fn send_state(&mut self, id: &FrameworkId, connection: ConnectionId) {
         let Some(Framework { named: Some(named), written, .. }) = self.frameworks.get(id) else { return };
         let written = *written;
@@ -104,8 +105,8 @@ impl Master {
         }
     }
 
-    /// Whether the shell should replace the log with a snapshot now, because the log holds the state of a removed
-    /// framework. Masters before 0.6 cannot read a log with such entries.
+    /// Whether the shell should replace the log with a snapshot now. This is true if the log still has the stored state
+    /// of a removed framework, because masters before 0.6 cannot read a log with such entries.
     pub fn take_snapshot_request(&mut self) -> bool {
         std::mem::take(&mut self.frameworks.has_removed_state)
     }

@@ -1,4 +1,5 @@
-//! Subscribes, resubscribes, replaces and disconnects schedulers, and starts the failover timeout.
+//! Handles schedulers that subscribe, subscribe again, replace another scheduler, or disconnect. Also starts a
+//! framework's failover timeout.
 
 use super::{
     active_scheduler::{ActiveScheduler, Subscriber},
@@ -17,11 +18,12 @@ use proto_types::{
 };
 use std::{cmp::Ordering, collections::BTreeSet, sync::Arc, time::Duration};
 
-/// How often the master stores the rest of a failover timeout while a scheduler is away. A change of leader loses at
-/// most this much of the elapsed time.
+/// How often the master stores the remaining failover timeout of a framework without a scheduler. So a change of leader
+/// extends the timeout by at most this much.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
 
-/// This many takeovers in a short time show that two schedulers keep superseding each other.
+/// The master remembers this many takeovers for each framework. This many takeovers in a short time show that two
+/// schedulers keep replacing each other.
 pub(crate) const TAKEOVERS_KEPT: usize = 4;
 
 /// The effect of a subscription on its framework.
@@ -57,7 +59,8 @@ impl Master {
             Ok(Admission::TakesOver(id)) => {
                 let given = self.frameworks.get(&id).map_or(0, |framework| framework.incarnation);
                 self.note_takeover(&id);
-                // Store the takeover first, because the old scheduler stops when it hears of it.
+                // The master stores the takeover before it tells the old scheduler, because the old scheduler stops
+                // when it hears of the takeover.
                 self.reregister_framework(&id, principal, request);
                 self.frameworks.supersede_session(&id, given);
                 self.close_stream(&id, CloseReason::Superseded, &superseded(request.incarnation, given));
@@ -71,7 +74,7 @@ impl Master {
         }
     }
 
-    /// Resumes the active scheduler's session, or else opens a new one.
+    /// Resumes the active scheduler's session if possible. Otherwise, opens a new session.
     pub(super) fn continue_session(&mut self, id: &FrameworkId, connection: ConnectionId, request: &Subscribe) {
         if !request.resume.as_ref().is_some_and(|resume| self.resume_session(id, connection, resume)) {
             self.open_session(id, connection);
@@ -86,9 +89,10 @@ impl Master {
         framework.takeovers.push(self.now.wall);
     }
 
-    /// Returns the epoch of a later leader that has served this scheduler. If there is one, this master has been
-    /// deposed without knowing it, or its registry was restored from a backup. It must then not answer, because it may
-    /// never have heard of the framework.
+    /// If the scheduler's ids come from a leader with a later epoch than this master's, this returns that epoch. In
+    /// that case, either another master has taken over without this master knowing, or this master's registry was
+    /// restored from a backup. This master must then not decide on the subscription, because it may never have heard of
+    /// the framework.
     fn later_leader(&self, request: &Subscribe) -> Option<Epoch> {
         if request.cluster.as_ref().is_some_and(|theirs| *theirs != self.cluster) {
             return None;
@@ -140,7 +144,7 @@ impl Master {
             debug_assert!(false, "a framework is stored before it gets a session");
             return;
         };
-        // Forget the old verdicts, because a restarted scheduler may count its requests from 1 again.
+        // Clear the cached Accept verdicts, because a restarted scheduler may number its requests from 1 again.
         framework.verdict_cache = Default::default();
         framework.small_offers = request.small_offers;
         framework.offered_reservations =
@@ -150,7 +154,8 @@ impl Master {
     }
 
     fn register_framework(&mut self, connection: ConnectionId, principal: &Principal, request: &Subscribe) {
-        // A new framework only brings an id if it was in a registry that has been lost.
+        // The request only has a framework id here if the framework was registered in a registry that has
+        // since been lost.
         let id = request.framework.id.clone().unwrap_or_else(|| self.ids.framework());
         let info = Arc::new(FrameworkInfo { id: Some(id.clone()), ..request.framework.clone() });
         self.store_framework(id.clone(), info, request.incarnation, principal);
@@ -178,7 +183,7 @@ impl Master {
         }
     }
 
-    /// Replaces the framework's description, and stores it if anything has changed.
+    /// Replaces the framework's description, and writes the description to the log if anything has changed.
     pub(crate) fn replace_description(
         &mut self,
         id: &FrameworkId,
@@ -233,7 +238,8 @@ impl Master {
         self.activate(id);
     }
 
-    /// Tells the roles whether the framework wants offers, and marks the framework for the next allocation round.
+    /// Tells the role tree in which roles the framework wants offers, and marks the framework for the next
+    /// allocation round.
     pub(crate) fn activate(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.get(id) else { return };
         let connected = framework.is_connected() && !framework.removed;
@@ -282,7 +288,8 @@ impl Master {
         self.send_updates(id);
     }
 
-    /// Resumes a broken stream if the session still has all missed events. Returns whether it did.
+    /// Resumes a broken stream if the session has buffered all events that the scheduler has missed. Returns whether
+    /// the stream was resumed.
     fn resume_session(&mut self, id: &FrameworkId, connection: ConnectionId, resume: &Resume) -> bool {
         let Some(framework) = self.frameworks.change(id) else { return false };
         let Some(session) = framework.session.as_mut().filter(|session| session.id == resume.session) else {
@@ -328,7 +335,8 @@ impl Master {
         }
     }
 
-    /// Ends the framework's stream, if it has one, with a last event.
+    /// Sends a `Closed` event on the framework's stream, and closes the stream. Does nothing if the
+    /// framework has no stream.
     pub(crate) fn close_stream(&mut self, id: &FrameworkId, reason: CloseReason, message: &str) {
         let Some(framework) = self.frameworks.change(id) else { return };
         let after = framework.written;
@@ -351,14 +359,16 @@ impl Master {
         if let Some(session) = framework.session.as_mut() {
             session.connection = None;
         }
-        // A slow reader must not get the same flood of events again, so it must start a new session.
+        // A scheduler that read too slowly must start a new session. Resuming the old session would send it the same
+        // flood of events again.
         if too_slow {
             self.frameworks.set_session(&id, None);
         }
         self.on_scheduler_left(&id);
     }
 
-    /// Handles the loss of the active scheduler. A standby takes over, or else the failover timeout starts.
+    /// Handles the loss of the active scheduler. A standby takes over if there is one. Otherwise, the
+    /// failover timeout starts.
     pub(super) fn on_scheduler_left(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.get(id) else { return };
         let offers: Vec<_> = framework.offers.iter().cloned().collect();

@@ -14,7 +14,8 @@ impl Master {
         }
     }
 
-    /// Removes the framework permanently. Its id is invalid at once, but its record stays until its tasks have ended.
+    /// Removes the framework permanently. The framework's id becomes invalid at once, but the master keeps the
+    /// framework's record until all of its tasks have ended.
     pub(crate) fn remove_framework(&mut self, id: &FrameworkId, principal: &Principal) -> Option<LogIndex> {
         let framework = self.frameworks.change(id).filter(|framework| !framework.removed)?;
         framework.removed = true;
@@ -43,7 +44,8 @@ impl Master {
         for role in &roles {
             self.leave_role(role, id);
         }
-        // An agent that is away is told when it registers again with a task or executor of the framework.
+        // The master tells a disconnected agent later, when that agent registers again with a task or
+        // executor of this framework.
         for link in agents.iter().filter_map(|agent| self.agents.get(agent)?.link) {
             self.out.send_agent(Some(written), link, ToAgent::ShutdownFramework(id.clone()));
         }
@@ -56,7 +58,8 @@ impl Master {
         Some(written)
     }
 
-    /// Frees a removed framework's lasting name and its share of the store.
+    /// Frees the lasting name of a removed framework, and stops counting the framework's stored state against the
+    /// store's budget.
     fn drop_name(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.change(id) else {
             debug_assert!(false, "a removed framework is archived only after it has lost its name");
@@ -64,12 +67,13 @@ impl Master {
         };
         let Some(named) = framework.named.take() else { return };
         self.store_usage.change(store_owner(&framework.principal), named.state.bytes(), 0, self.now.wall);
-        // While another named framework is left, older masters cannot read the log anyway.
+        // A snapshot lets masters before 0.6 read the log again. That only works after the last named
+        // framework is removed.
         let was_last = self.frameworks.iter().all(|(_, other)| other.named.is_none());
         self.frameworks.has_removed_state = was_last;
     }
 
-    /// Moves a removed framework to the history once it has no more tasks.
+    /// Moves a removed framework to the history. Call this once the framework has no tasks left.
     pub(crate) fn archive_framework(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.remove(id) else {
             debug_assert!(false, "the callers have just found the framework");

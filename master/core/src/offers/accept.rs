@@ -1,5 +1,5 @@
-//! Handles Accept. The master first makes a plan against the present state, with a verdict for each task, and then
-//! carries out the plan. A rejected part of the request changes nothing.
+//! Handles the Accept call. The master first checks the request against the present state, and makes a plan with a
+//! verdict for each task. It then carries out the plan. A rejected part of the request changes nothing.
 
 use super::plan::{FieldPath, Plan, Savepoint, Step};
 use crate::{
@@ -98,7 +98,7 @@ impl Master {
         plan.steps.push(step);
     }
 
-    /// Checks the offers of an acceptance, and adds their resources to their agent's pool.
+    /// Checks the offers of one acceptance, and adds the offered resources to the agent's entry in `plan.pools`.
     fn plan_offers(
         &self,
         plan: &mut Plan,
@@ -238,7 +238,7 @@ impl Master {
         step.launches.push(Launch { executor: launch.executor, tasks: accepted, group: launch.group });
     }
 
-    /// Checks a task's description, and claims its id.
+    /// Checks a task's description, and records the task's id in the plan so that no later task can use the same id.
     fn plan_description(
         &self,
         plan: &mut Plan,
@@ -255,7 +255,8 @@ impl Master {
         Ok(())
     }
 
-    /// Takes the resources of a task, and of its new executor if it needs one, from the agent's pool.
+    /// Subtracts a task's resources from what the plan has left on the agent. If the task needs a new executor, this
+    /// also subtracts the executor's resources.
     fn plan_resources(
         &self,
         plan: &mut Plan,
@@ -284,7 +285,8 @@ impl Master {
             let message = format!("agent {} {}. {}", step.agent, condition.kind.title(), condition.reason());
             return Err(reject(RejectionKind::AgentGone, at.to_string(), message));
         }
-        // A reservation was charged when it was made, so limits and guarantees only count unreserved resources.
+        // Only unreserved resources are checked against limits and guarantees, because the master already charged
+        // reserved resources to the role when the reservation was made.
         let beyond = if step.left.contains(&need) { Resources::default() } else { need.minus(&step.left) };
         let beyond = beyond.unreserved().quantities();
         self.check_beyond_offer(plan, at, step, &beyond)?;
@@ -316,15 +318,16 @@ impl Master {
         Ok(())
     }
 
-    /// Returns a volume of which the task asks for only a part. Another task could take the rest, and both would write
-    /// to the same files.
+    /// Returns a volume if the task asks for only a part of that volume. Another task could take the rest, and both
+    /// tasks would then write to the same files.
     fn partial_volume<'a>(&self, agent: &AgentId, need: &'a Resources) -> Option<&'a Resource> {
         let total = &self.agents.get(agent)?.total;
         let whole = |resource: &Resource| total.iter().any(|existing| existing == resource);
         need.iter().find(|resource| resource.kind.volume.is_some() && !whole(resource))
     }
 
-    /// Checks that limits and guarantees allow the role to take these free resources in addition to its offers.
+    /// Checks that limits and guarantees allow the role to take the free resources `beyond`, which were not
+    /// in its offers.
     fn check_beyond_offer(
         &self,
         plan: &Plan,
@@ -380,8 +383,8 @@ pub(crate) fn reject(kind: RejectionKind, field: String, message: String) -> Rej
     Rejection { kind, field, message, free: None }
 }
 
-/// Drops the free resources from the later rejections once the earlier ones fill a message. Each list may be long, and
-/// there may be thousands of verdicts.
+/// Keeps the reply small. Once the `free` lists of the earlier rejections fill a message, this removes the `free` lists
+/// of all later rejections. Each list may be long, and there may be thousands of rejections.
 fn shorten(verdicts: &mut [TaskVerdict]) {
     let mut weight = 0;
     for rejection in verdicts.iter_mut().filter_map(|verdict| verdict.result.as_mut().err()) {

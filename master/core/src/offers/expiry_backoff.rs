@@ -1,5 +1,5 @@
-//! Backs off from schedulers that let offers expire. Their offers block resources, so these schedulers get fewer offers
-//! until they answer.
+//! Backs off from schedulers that let offers expire. An unanswered offer blocks resources, so such a scheduler gets
+//! fewer offers until it answers one.
 
 use crate::{Master, state::timers::Timer};
 use proto_types::{AgentId, Filters, FrameworkId, Offer, Role, offer::REFUSE_DEFAULT, retry::Backoff, time::Monotonic};
@@ -8,15 +8,16 @@ use std::{
     time::Duration,
 };
 
-/// The longest pause in offers after an expiry. It also bounds the wait of a scheduler that has recovered.
+/// The longest time for which a scheduler gets no offers after it has let an offer expire. So a scheduler that works
+/// again waits at most this long.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub(crate) struct ExpiryBackoff {
     /// When the scheduler last made an Accept, Decline, Revive or Suppress call.
     answered: Option<Monotonic>,
-    /// How many times in a row the scheduler has let offers expire without any answer. Offers that it held at the same
-    /// time count once.
+    /// How many times in a row the scheduler has let offers expire without any answer. Several offers that the
+    /// scheduler held at the same time count as one expiry.
     unanswered: u32,
     /// When `unanswered` last increased.
     silent_at: Option<Monotonic>,
@@ -29,7 +30,8 @@ pub(crate) struct ExpiryBackoff {
 }
 
 impl ExpiryBackoff {
-    /// Returns the maximum number of outstanding offers for a scheduler that has asked for `credit`.
+    /// Returns how many outstanding offers the scheduler may have. `credit` is the number that the
+    /// scheduler has asked for.
     pub(crate) fn credit(&self, credit: u32) -> u32 {
         if self.unanswered > 0 { credit.min(1) } else { credit }
     }
@@ -43,7 +45,8 @@ impl ExpiryBackoff {
         self.unanswered
     }
 
-    /// Returns the agent of the latest unanswered expiry, or `None` if the scheduler has answered since.
+    /// Returns the agent of the last offer that expired without an answer. Returns `None` if the scheduler has answered
+    /// any offer after that expiry.
     pub(crate) fn last_agent(&self) -> Option<&AgentId> {
         self.last_agent.as_ref().filter(|_| self.unanswered > 0)
     }
@@ -52,7 +55,7 @@ impl ExpiryBackoff {
         self.ignored.remove(agent);
     }
 
-    /// Forgets which agents the scheduler has ignored in these roles, or in all roles.
+    /// Resets the counts of expired offers for `roles`, or for all roles if `roles` is `None`.
     pub(crate) fn forget_roles(&mut self, roles: Option<&BTreeSet<Role>>) {
         self.ignored.retain(|_, ignored| {
             ignored.retain(|role, _| roles.is_some_and(|roles| !roles.contains(role)));
@@ -61,14 +64,14 @@ impl ExpiryBackoff {
     }
 }
 
-/// Computes the pause after this many expiries in a row. It doubles with each expiry after the first.
+/// Computes how long offers pause after `times` expiries in a row. The pause doubles with each expiry after the first.
 fn pause(times: u32) -> Duration {
     Backoff::new(REFUSE_DEFAULT, PAUSE_MAX).pause_after(times.saturating_sub(1))
 }
 
 impl Master {
-    /// Backs off after an offer has expired, so that other frameworks get its resources first. `made` is the time at
-    /// which the offer was made.
+    /// Withholds offers from a framework that has let `offer` expire, so that other frameworks get the resources first.
+    /// `made` is the time at which the master made the offer.
     pub(crate) fn back_off_after_expiry(&mut self, offer: &Offer, made: Monotonic) {
         let now = self.now.monotonic;
         let Some(framework) = self.frameworks.change_on(&offer.framework, &offer.agent) else { return };

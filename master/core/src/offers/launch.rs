@@ -1,4 +1,4 @@
-//! Carries out the plan of an Accept: records the tasks, and sends them to their agents.
+//! Carries out the plan of an Accept. The master records the accepted tasks, and sends each task to its agent.
 
 use super::plan::Step;
 use crate::{Master, state::accounting::Charges, tasks::Task};
@@ -40,14 +40,15 @@ impl Master {
             self.launch(principal, id, &step.agent, &step.role, launch);
         }
         if !step.rejected || repeated {
-            // A scheduler may ask to see resources again immediately after a launch, but not after repeated mistakes.
+            // A scheduler may normally ask to be offered the unused resources again immediately. After repeated
+            // rejections, the filter lasts at least the default time.
             let refuse = if repeated { step.filters.refuse.max(REFUSE_DEFAULT) } else { step.filters.refuse };
             self.refuse(&step.agent, id, &step.role, &step.left, Filters { refuse });
         }
     }
 
-    /// Counts consecutive acceptances in which every task was rejected. Returns whether there were too many to offer
-    /// the agent again at once.
+    /// Counts consecutive acceptances in which every task was rejected. Returns true if the count exceeds
+    /// `REJECTIONS_MAX`, so that the master should wait before it offers the agent again.
     fn count_rejection(&mut self, id: &FrameworkId, all_refused: bool) -> bool {
         let Some(framework) = self.frameworks.change(id) else {
             debug_assert!(false, "the framework has just made the Accept call");

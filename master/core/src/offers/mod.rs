@@ -1,4 +1,5 @@
-//! The table of outstanding offers. The submodules handle accepted and expired offers; the allocator makes them.
+//! The table of outstanding offers. The allocator makes offers, and the submodules here handle accepted and
+//! expired offers.
 
 pub(crate) mod accept;
 pub(crate) mod expiry_backoff;
@@ -11,8 +12,8 @@ use std::{collections::VecDeque, sync::Arc};
 
 #[derive(Debug, Default)]
 pub(crate) struct Offers {
-    /// The offers in the order of their creation, which is also that of their numbers and expiries. The first entry is
-    /// always outstanding.
+    /// The offers, oldest first. This order also sorts them by number and by expiry time. The first entry is always an
+    /// outstanding offer.
     made: VecDeque<Entry>,
     outstanding: usize,
 }
@@ -27,7 +28,7 @@ struct Entry {
 }
 
 impl Offers {
-    /// Adds an offer. Its number must be higher than all earlier ones.
+    /// Adds an offer. `number` must be higher than the numbers of all earlier offers.
     pub(crate) fn insert(&mut self, number: u64, offer: Arc<Offer>, expires: Monotonic) {
         if self.made.len() > 64 + 2 * self.outstanding {
             self.made.retain(|entry| entry.offer.is_some());
@@ -54,12 +55,12 @@ impl Offers {
         self.made.iter().filter_map(|entry| entry.offer.as_ref())
     }
 
-    /// Lists all offers with their expiries, the oldest first.
+    /// Lists all offers with their expiry times, the oldest offer first.
     pub(crate) fn with_expiries(&self) -> impl Iterator<Item = (Monotonic, &Arc<Offer>)> {
         self.made.iter().filter_map(|entry| Some((entry.expires, entry.offer.as_ref()?)))
     }
 
-    /// Returns the expiry and the id of the oldest offer, if it has expired.
+    /// Returns the expiry time and the id of the oldest offer, if that offer has expired.
     pub(crate) fn first_expired(&self, now: Monotonic) -> Option<(Monotonic, OfferId)> {
         let entry = self.made.front().filter(|entry| entry.expires <= now)?;
         Some((entry.expires, entry.offer.as_ref()?.id.clone()))
@@ -69,11 +70,12 @@ impl Offers {
     fn position(&self, id: &OfferId) -> Option<usize> {
         let digits = id.as_str().bytes().skip_while(|byte| *byte != b'-').skip(1);
         let number = digits.fold(0_u64, |number, digit| number.wrapping_mul(10).wrapping_add(u64::from(digit & 0xf)));
-        // The numbers since the last compaction have no gaps, so a search is seldom needed.
+        // The offers added since `made` was last compacted have consecutive numbers. So the position can usually be
+        // computed from the number, without a binary search.
         let later = usize::try_from(self.made.back()?.number.checked_sub(number)?).ok()?;
         let expected = (self.made.len() - 1).checked_sub(later).filter(|index| self.made[*index].number == number);
         let position = expected.or_else(|| self.made.binary_search_by_key(&number, |entry| entry.number).ok())?;
-        // An id of another epoch, or one without a valid number, can lead to the same entry.
+        // Compare the whole id, because a malformed id or an id from another epoch can yield the same number.
         self.made[position].offer.as_ref().filter(|offer| offer.id == *id).map(|_| position)
     }
 }

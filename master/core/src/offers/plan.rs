@@ -1,4 +1,4 @@
-//! The plan of an Accept, which is made before any state changes.
+//! The plan of an Accept. The master makes the whole plan before it changes any state.
 
 use crate::{budgets::PlannedUse, roles::ancestors};
 use proto_types::{
@@ -13,33 +13,36 @@ use std::{
     fmt,
 };
 
-/// The path of a field in an Accept. It is only formatted if that part is rejected.
+/// The path of a field in an Accept. The master only formats the path if it rejects that part of the request.
 pub(crate) type FieldPath<'a> = fmt::Arguments<'a>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Plan {
-    /// The agents on which a condition has caused the rejection of a task.
+    /// The agents on which the master has rejected a task because of a fault of the machine (an agent condition).
     pub(super) unfit_agents: Vec<AgentId>,
     /// Whether a task was rejected because it would take a reservation that is meant for other work.
     pub(crate) takes_reservations: bool,
     pub(crate) steps: Vec<Step>,
-    /// The positions of the malformed tasks, which the request no longer contains. They count as rejected.
+    /// The original positions of the malformed tasks, which were removed from the request. These tasks
+    /// count as rejected.
     pub(crate) malformed: BTreeSet<TaskPosition>,
     pub(crate) verdicts: Vec<TaskVerdict>,
     pub(crate) task_ids: BTreeSet<TaskId>,
     pub(crate) offers: BTreeSet<OfferId>,
-    /// The offered and free resources that are left on each agent.
+    /// For each agent, the offered and free resources that no planned task has taken yet.
     pub(crate) pools: BTreeMap<AgentId, Resources>,
-    /// The resources that each role and its subroles take in addition to their offers.
+    /// The free resources that the planned tasks take in addition to their offers, by role. Each sum
+    /// includes the subroles.
     pub(crate) beyond: BTreeMap<Role, Quantities>,
-    /// The resources that all roles together take in addition to their offers.
+    /// The free resources that all planned tasks together take in addition to their offers.
     pub(crate) taken: Quantities,
-    /// The resources that count towards the budget of each user and account.
+    /// The resources that the planned tasks add to the budget of each user and account.
     pub(crate) budget_use: PlannedUse,
     pub(crate) executors: BTreeMap<(AgentId, ExecutorId), ExecutorInfo>,
 }
 
-/// The part of a plan for the offers of one acceptance.
+/// The part of a plan that handles one acceptance, which is a set of offers of one agent with the launches
+/// that use them.
 #[derive(Debug)]
 pub(crate) struct Step {
     pub(crate) agent: AgentId,
@@ -51,19 +54,21 @@ pub(crate) struct Step {
     pub(crate) left: Resources,
     /// The amount by which the role is over its limit. Tasks must leave this much of the offers unused.
     pub(crate) barred: Quantities,
-    /// Whether a task was rejected. The remaining resources are then offered again at once.
+    /// Whether the master has rejected a task of this step. If so, the master offers the unused resources
+    /// again at once.
     pub(crate) rejected: bool,
     pub(crate) filters: Filters,
 }
 
 impl Plan {
-    /// Lists the original indexes of a launch's tasks, from before the malformed ones were removed.
+    /// Lists the indexes that a launch's tasks had in the request, before the malformed tasks were removed.
     pub(crate) fn numbers(&self, launch: TaskPosition) -> impl Iterator<Item = usize> {
         (0..).filter(move |task| !self.malformed.contains(&TaskPosition { task: *task, ..launch }))
     }
 }
 
-/// A copy of the amounts that one task group can change in a plan. They belong to the group's agent and role.
+/// A copy of the plan's amounts for one agent and one role, taken before a task group is planned. If the master rejects
+/// the group, it restores these amounts.
 pub(crate) struct Savepoint {
     pool: Resources,
     beyond: Vec<Quantities>,
@@ -83,7 +88,7 @@ impl Savepoint {
         }
     }
 
-    /// Gives back the resources of a rejected group.
+    /// Restores the saved amounts, which undoes the planning of a rejected task group.
     pub(crate) fn restore(self, plan: &mut Plan, step: &mut Step) {
         plan.pools.insert(step.agent.clone(), self.pool);
         plan.beyond.extend(ancestors(&step.role).zip(self.beyond));

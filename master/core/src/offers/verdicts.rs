@@ -1,15 +1,17 @@
-//! The verdicts of a framework's last accepts, so that a retry gets the same answer as the first try.
+//! Caches the verdicts of a framework's latest Accept calls, so that a retried call gets the same answer as
+//! the first try.
 
 use proto_types::{RequestId, verdict::TaskVerdict, weight::Weigh};
 use std::collections::{BTreeMap, VecDeque};
 
-/// The maximum size of one framework's cache, in bytes. Retries come within seconds, so more would only cost memory.
+/// The maximum size of one framework's cache, in bytes. Retries come within seconds, so a larger cache
+/// would only cost memory.
 const WEIGHT_MAX: usize = 8 * 1024 * 1024;
 
 /// The maximum number of answers in one framework's cache.
 const COUNT_MAX: usize = 1024;
 
-/// The answers to the latest accepts. The last answer is always kept, however large it is.
+/// The answers to the latest Accept calls. The cache always keeps the newest answer, however large it is.
 #[derive(Debug, Default)]
 pub(crate) struct VerdictCache {
     by_request: BTreeMap<RequestId, Vec<TaskVerdict>>,
@@ -50,7 +52,8 @@ mod tests {
     use crate::offers::accept::reject;
     use proto_types::RejectionKind;
 
-    /// Caches `count` answers with messages of this size, and returns the numbers of those that remain.
+    /// Caches `count` answers whose messages have `bytes` bytes, and returns the numbers of the answers
+    /// that stay cached.
     fn kept(count: usize, bytes: usize) -> Vec<usize> {
         let request = |number: usize| RequestId::new(number.to_string()).unwrap();
         let mut verdict_cache = VerdictCache::default();

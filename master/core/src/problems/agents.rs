@@ -1,4 +1,5 @@
-//! Agents that are away, have conditions or unreserved volumes, or drain for too long.
+//! Reports agents that are unreachable, have machine faults (conditions), have volumes without a reservation, or have
+//! been draining for too long.
 
 use super::{SINGLE_MAX, SUBJECTS_MAX, after, conditions, names, volumes, volumes_at_stake};
 use crate::effect::{AgentState, AgentView};
@@ -12,10 +13,11 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// An agent that restarts is back within this time.
+/// A restarting agent normally reconnects within this time.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A busy agent answers a ping within this time after the next one is due.
+/// How long the detector waits before it reports an agent that has missed a ping. Even a busy agent answers within this
+/// time after the next ping is due.
 const PING_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Agents find a new leader within this time.
@@ -24,14 +26,16 @@ const RETURN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Tasks that are killed at a drain's deadline end within this time.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A drain without a deadline is overdue after this time, or after its maximum grace period if that is longer.
+/// A drain without a deadline counts as overdue after this time. If the drain's `max_grace` is longer, the drain counts
+/// as overdue after `max_grace`.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
-/// The agents that have a problem or may get one as time passes.
+/// The agents that have a problem, or that will have a problem if their state lasts.
 #[derive(Debug, Default)]
 pub(super) struct Agents {
     watched: BTreeMap<AgentId, Watched>,
-    /// The number of agents with each hostname in lower case. Commands refuse a hostname that several agents have.
+    /// For each hostname in lower case, the number of agents that have it. Proffer's commands refuse a hostname that
+    /// several agents share.
     hostnames: BTreeMap<String, usize>,
 }
 
@@ -86,7 +90,7 @@ impl Agents {
         self.watched.get(id).is_some_and(|agent| agent.away_since.is_some())
     }
 
-    /// Lists the agents that count as unreachable, each with the time when its absence began.
+    /// Lists the agents that count as unreachable, each with the time when the agent stopped answering.
     pub(super) fn unreachable(&self, now: Wall) -> impl Iterator<Item = (&AgentId, &AgentView, Wall)> {
         self.watched.iter().filter_map(move |(id, agent)| Some((id, &*agent.view, agent.unreachable_since(now)?)))
     }
@@ -116,7 +120,8 @@ impl Agents {
         affected
     }
 
-    /// Returns one problem for each agent, or one for all if they are many.
+    /// Returns one problem for each affected agent. If more than `SINGLE_MAX` agents are affected, returns one problem
+    /// for all of them.
     fn describe(
         &self,
         cases: &[AffectedAgent<'_>],
@@ -129,7 +134,8 @@ impl Agents {
         cases.iter().map(|case| of_agent(case, &self.name_in_commands(case.id, case.view))).collect()
     }
 
-    /// Returns the agent's hostname if a command would accept it, and otherwise its id.
+    /// Returns the name to use for the agent in a suggested command. This is the hostname if Proffer's commands would
+    /// accept it, and otherwise the agent's id.
     fn name_in_commands(&self, id: &AgentId, view: &AgentView) -> String {
         let hostname = view.info.hostname.as_str();
         let is_unambiguous = hostname.starts_with(|first: char| first.is_ascii_alphanumeric())
@@ -155,7 +161,8 @@ impl Watched {
     fn overdue_since(&self, now: Wall) -> Option<Wall> {
         let began = self.draining_since?;
         let drain = self.view.duty.drain()?;
-        // Jobs may take any time.
+        // A drain that lets jobs finish and has no deadline is never overdue, because jobs may run for any
+        // length of time.
         if drain.let_jobs_finish && drain.deadline.is_none() {
             return None;
         }

@@ -25,13 +25,16 @@ const SYNCHRONISE: &str = "sudo timedatectl set-ntp true";
 
 const CONSEQUENCE: &str = "Times in logs and in the history are wrong, and certificates may be refused.";
 
-/// If a sender does not measure its clock, a report that is up to this many milliseconds late counts as delayed.
+/// Applies to a sender that does not measure how far its clock is behind. If that sender's report arrives at most this
+/// many milliseconds after its timestamp, the master blames the network and not the sender's clock.
 const DELAY_MAX_MS: u64 = 30_000;
 
-/// Returns how far a sender's clock is ahead at least, in milliseconds. The number is negative if the clock is behind.
+/// Returns the least amount by which a sender's clock must differ from the master's clock, in milliseconds. The number
+/// is positive if the sender's clock is ahead, and negative if it is behind.
 ///
-/// A delayed report looks like a clock that is behind. So the sender also measures `behind_ms` on the master's previous
-/// response, where a delay has the opposite effect, and the smaller of the two numbers counts.
+/// A report that the network has delayed looks like a report from a clock that is behind. So the sender also measures
+/// `behind_ms` from the master's previous response, where a delay has the opposite effect. The result uses the smaller
+/// of the two measurements.
 #[must_use]
 pub fn clock_ahead_ms(sent: Wall, received: Wall, behind_ms: Option<u64>) -> i64 {
     let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
@@ -77,7 +80,7 @@ fn of_many(clocks: &[Clock]) -> Problem {
     }
 }
 
-/// Rounds to seconds, so that the network's delay does not change the text.
+/// Formats a difference between clocks. Rounds to seconds, so that varying network delays do not change the text.
 fn difference(milliseconds: i64) -> String {
     span(Duration::from_secs((milliseconds.unsigned_abs() + 500) / 1000))
 }

@@ -32,7 +32,7 @@ pub struct ZooKeeperServer {
 }
 
 pub(super) fn leader_changes(elections: &[Election], now: Wall) -> Option<Problem> {
-    // The first leader of a cluster replaces nobody.
+    // The election of epoch 1 does not count as a change, because a cluster's first leader replaces nobody.
     let is_change = |election: &&Election| election.epoch != Epoch(1) && now < after(election.time, ELECTION_WINDOW);
     let changes: Vec<&Election> = elections.iter().filter(is_change).collect();
     let since = changes.iter().map(|election| election.time).min().filter(|_| changes.len() > CHANGES_MAX)?;

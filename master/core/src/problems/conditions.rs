@@ -5,12 +5,12 @@ use crate::effect::AgentView;
 use proto_types::{AgentCondition, AgentId, ConditionKind, problem::Problem, subject::Subject, time::Wall};
 use std::collections::BTreeMap;
 
-/// An agent that has at least one condition of some kind.
+/// One agent, and one kind of condition that the agent has.
 struct Case<'a> {
     id: &'a AgentId,
     view: &'a AgentView,
     name_in_commands: String,
-    /// The agent's first condition of that kind.
+    /// The first of the agent's conditions that have this kind.
     condition: &'a AgentCondition,
 }
 
@@ -20,8 +20,9 @@ impl Case<'_> {
     }
 }
 
-/// Returns one problem for each agent and kind of condition. Many agents with the same kind share one. Each problem
-/// starts `now`, and the detector replaces that with its earliest start.
+/// Returns one problem for each agent and kind of condition. If many agents have the same kind of condition, they share
+/// one problem. Each problem has `now` as its start time. The detector later replaces that time with the time when it
+/// first saw the problem.
 pub(super) fn problems<'a>(
     agents: impl Iterator<Item = (&'a AgentId, &'a AgentView, String)>,
     now: Wall,

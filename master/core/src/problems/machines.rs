@@ -1,4 +1,5 @@
-//! Reports a whole machine as down if several parts of the cluster on it are down, and none is up.
+//! Reports a whole machine as down if several of the cluster's processes on that machine are down, and no
+//! process there is up.
 
 use super::{Observations, ProblemDetector, SUBJECTS_MAX, ServerKey, names};
 use proto_types::{
@@ -13,27 +14,27 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-/// Shows which hosts are the same machine. The master only collects this while [`ProblemDetector::hosts_to_locate`]
-/// returns hosts.
+/// Shows which host names and addresses belong to the same machine. The master only collects this data while
+/// [`ProblemDetector::hosts_to_locate`] returns hosts.
 #[derive(Debug, Clone, Default)]
 pub struct Machines {
-    /// The IP address of each host name that has one.
+    /// The IP address of each host name that could be resolved.
     pub addresses: BTreeMap<String, String>,
     /// The hosts of the leader and of the agents that answer.
     pub live: BTreeSet<String>,
 }
 
-/// An agent, a server or a ZooKeeper server.
+/// One of the cluster's processes on a machine. It is an agent, a Proffer server or a ZooKeeper server.
 struct Part<'a> {
     host: &'a str,
     role: &'a str,
-    /// If the part is down, its subject and the start of its outage.
+    /// If the process is down, this has the subject that names the process in a problem, and the start of the outage.
     down: Option<(Subject, Wall)>,
 }
 
 impl ProblemDetector {
-    /// Returns the hosts whose addresses the detector needs to find dead machines. It needs none while every server is
-    /// up.
+    /// Returns the hosts whose IP addresses the detector needs in order to find dead machines. Returns an empty set
+    /// while every server is up.
     #[must_use]
     pub fn hosts_to_locate(&self, observations: &Observations, now: Wall) -> BTreeSet<String> {
         let servers = self.server_parts(observations, now);
@@ -96,8 +97,8 @@ fn control_machine_down(address: &str, parts: &[Part<'_>], health: &control_mach
             names(own.iter().map(|part| part.role))
         ),
     };
-    // The masters only watch the ZooKeeper servers that vote, so this machine's server may be missing from the
-    // subjects.
+    // The masters only watch the ZooKeeper servers that vote. So `general.subjects` may lack this machine's ZooKeeper
+    // server, which is then added here.
     let zookeeper = SocketAddr::new(address.parse().ok()?, control_machines::PORTS[0]).to_string();
     let zookeeper = Some(Subject::new(SubjectKind::Server, zookeeper))
         .filter(|subject| health.machines.has_ensemble && !general.subjects.contains(subject));
@@ -107,7 +108,7 @@ fn control_machine_down(address: &str, parts: &[Part<'_>], health: &control_mach
 
 fn machine_down(address: &str, parts: &[&Part<'_>]) -> Option<Problem> {
     let down: Vec<&(Subject, Wall)> = parts.iter().map(|part| part.down.as_ref()).collect::<Option<_>>()?;
-    // One process that has stopped says nothing about its machine.
+    // At least two processes must be down, because one stopped process does not show that its machine is down.
     let [(first, _), _, ..] = down[..] else { return None };
     let has_name = first.kind == SubjectKind::Agent && first.name != address;
     let name = if has_name { format!("{} ({address})", first.name) } else { address.to_owned() };
@@ -133,7 +134,7 @@ pub fn agent_host(info: &AgentInfo) -> Option<&str> {
 }
 
 fn server_host(key: &ServerKey) -> Option<&str> {
-    // Callers without a network connection are described in words.
+    // If the server called without a network connection, `key.machine` is a description in words and not an IP address.
     identifying(&key.machine)
         .filter(|machine| machine.parse::<IpAddr>().is_ok())
         .or_else(|| identifying(host_of(&key.address)))

@@ -1,8 +1,8 @@
-//! The problems that a leading master can see by itself.
+//! Detects the problems that a leading master can see by itself.
 //!
-//! A [`ProblemDetector`] follows the changes of agents, frameworks and tasks. It keeps only the agents and tasks that may need
-//! attention, so its cost does not grow with the cluster.
-//! Reasons contain no elapsed times: a problem stays equal to itself while nothing happens.
+//! A [`ProblemDetector`] follows the changes of agents, frameworks and tasks. It keeps only the agents and tasks that
+//! may need attention, so its cost does not grow with the cluster. The text of a problem contains no elapsed times, so
+//! a problem's value does not change just because time passes.
 
 mod agents;
 mod clocks;
@@ -38,13 +38,14 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 pub const SUBJECTS_MAX: usize = 20;
 
-/// If more machines than this have the same problem, they share one entry.
+/// If more machines than this have the same problem, the detector reports one problem for all of those machines.
 const SINGLE_MAX: usize = 3;
 
 /// A sentence lists at most this many names.
 const NAMES_MAX: usize = 5;
 
-/// The facts that the server around the core collects, because they need the network or the disk.
+/// The facts that the core cannot collect itself, because collecting them needs the network or the disk. The server
+/// around the core passes them in.
 #[derive(Debug, Clone, Default)]
 pub struct Observations {
     /// Recent elections, including that of the present leader.
@@ -69,7 +70,8 @@ pub struct ProblemDetector {
     outages: outages::Outages,
     schedulers: schedulers::Schedulers,
     tasks: tasks::Tasks,
-    /// The start of each problem in the latest list, by kind, title and main subject.
+    /// The start time of each problem that `problems` returned last time. The key is the problem's kind, title and
+    /// first subject.
     starts: BTreeMap<(ProblemKind, String, Option<Subject>), Wall>,
 }
 
@@ -106,7 +108,8 @@ impl ProblemDetector {
         self.servers.note(key, report, now)
     }
 
-    /// Lists the known servers. Each comes with the time of its latest announcement, and with the reason if it is down.
+    /// Lists the known servers. Each item has the server's key, the time of the server's latest report, and the reason
+    /// why the server counts as down, if it does.
     pub fn servers(&self) -> impl Iterator<Item = (&ServerKey, Wall, Option<&'static str>)> {
         self.servers.iter().map(|(key, server)| (key, server.last_seen(), server.down().map(|(why, _)| why)))
     }
@@ -125,7 +128,8 @@ impl ProblemDetector {
         self.servers.note_stored(changes);
     }
 
-    /// The current problems. A problem keeps its earliest start for as long as it lasts.
+    /// Returns the current problems. While a problem lasts, it keeps the earliest start time that the
+    /// detector has seen for it.
     pub fn problems(&mut self, observations: &Observations, now: Now) -> Vec<Problem> {
         self.servers.check_silence(now);
         let clocks: Vec<Clock> = observations.clocks.iter().cloned().chain(self.servers.clocks()).collect();
@@ -167,7 +171,8 @@ fn on_machine(host: &str, command: &str) -> String {
     if is_local { command.to_owned() } else { format!("ssh -- {} {command}", shell_word(host)) }
 }
 
-/// Splits the machines that have the same problem into entries: one for each machine, or one for all if they are many.
+/// Splits the machines that have the same problem into the entries of the problem list. Each machine gets its own
+/// entry, unless there are more than `SINGLE_MAX` machines, which then share one entry.
 fn entries<T>(affected: &[T]) -> impl Iterator<Item = &[T]> {
     let per_entry = if affected.len() > SINGLE_MAX { affected.len() } else { 1 };
     affected.chunks(per_entry)

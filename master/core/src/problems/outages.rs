@@ -14,14 +14,15 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// A scheduler that restarts, or looks for a new leader, is back within this time.
+/// A scheduler that restarts, or looks for a new leader, normally subscribes again within this time.
 const RETURN_TIMEOUT: Duration = Duration::from_secs(10);
 
 const DNS: &str = "dns";
 
 #[derive(Debug, Default)]
 pub(super) struct Outages {
-    /// The roles whose instances have no leader, each with the time when that began.
+    /// The server roles, such as the batch framework, for which no running instance is the leader. The value is the
+    /// time since when the role has had no leader.
     leaderless: BTreeMap<&'static str, Now>,
 }
 
@@ -39,7 +40,8 @@ impl Outages {
         problems.extend(
             FRAMEWORK_ROLES.into_iter().filter_map(|role| self.no_leader(role, servers, schedulers, control, now)),
         );
-        // The problems above already cover a framework that has an instance in the list of servers.
+        // Skip a framework that has an instance in the list of servers, because the problems above already
+        // cover such a framework.
         let is_listed = |id: &FrameworkId| {
             servers.iter().any(|(key, server)| {
                 if server.is_up() {
@@ -64,7 +66,8 @@ impl Outages {
     ) -> Option<Problem> {
         let running = || servers.iter().filter(move |(key, server)| key.role == role && server.is_up());
         let has_leader = |server: &Server| Some(schedulers.get(server.state.framework.as_ref()?)?.view.connected);
-        // An instance that has never led does not know its framework.
+        // An instance that has never been the leader does not know its framework's id. Such an instance counts as
+        // having a leader if any other instance has one.
         let any_has_leader = running().any(|(_, server)| has_leader(server) == Some(true));
         let waiting: Vec<&ServerKey> =
             running().filter(|(_, server)| !has_leader(server).unwrap_or(any_has_leader)).map(|(key, _)| key).collect();
@@ -130,8 +133,8 @@ fn is_control_machine(machine: &str, control: Option<&Health>) -> bool {
     control.into_iter().flat_map(|health| &health.machines.members).any(|member| member.address.to_string() == machine)
 }
 
-/// Returns the advice and the command for a server that is down. On a control machine, only the supervisor starts
-/// roles.
+/// Returns the advice and the command for repairing a server that is down. A control machine needs different advice,
+/// because only its supervisor process starts servers there.
 fn how_to_repair(key: &ServerKey, servers: &Servers, control: Option<&Health>) -> (String, String) {
     let ServerKey { role, address, machine, .. } = key;
     if (role == "master" || FRAMEWORK_ROLES.contains(&role.as_str())) && is_control_machine(machine, control) {
@@ -145,7 +148,8 @@ fn how_to_repair(key: &ServerKey, servers: &Servers, control: Option<&Health>) -
     )
 }
 
-/// Warns until a load balancer or DNS server has reported to this leader, because it may have died while no master led.
+/// Warns about a load balancer or DNS server that has not reported to this leader yet. The server may have died while
+/// no master was leading.
 fn traffic_unknown(key: &ServerKey, server: &Server) -> Option<Problem> {
     let is_awaited = !server.is_up() && server.down().is_none();
     (is_awaited && [BALANCER, DNS].contains(&&*key.role)).then(|| Problem {

@@ -1,4 +1,5 @@
-//! Tracks the schedulers of frameworks. Reports those that do not answer, supersede each other, or fill the store.
+//! Tracks the schedulers of frameworks. Reports schedulers that do not answer, that keep replacing each other, or whose
+//! stored state is nearly full.
 
 use crate::{
     effect::{FrameworkView, TaskView},
@@ -15,19 +16,21 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// Frameworks with a shorter failover timeout, such as that of `proffer run`, are meant to end with their scheduler.
+/// A framework whose failover timeout is shorter than this is meant to end with its scheduler.
+/// `proffer run` is an example.
 const FAILOVER_TIMEOUT_MIN: Duration = Duration::from_secs(60);
 
 /// A working scheduler acknowledges an update within this time.
 const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// A working scheduler may let this many offers in a row expire without an answer.
+/// The detector reports a scheduler that has let offers expire without an answer more than this many times in a row.
 const IGNORED_OFFERS_MAX: u32 = 1;
 
 /// Takeovers that are older than this no longer count as a problem.
 const TAKEOVERS_COUNT_FOR: Duration = Duration::from_secs(180);
 
-/// A framework's state of this size is a problem, because a write beyond the limit ends its scheduler.
+/// The detector warns when a framework's stored state reaches this size, because a write beyond the limit ends the
+/// framework's scheduler.
 const STATE_BYTES_WARNED: u64 = STATE_BYTES_MAX / 5 * 4;
 
 #[derive(Debug, Default)]
@@ -48,7 +51,8 @@ pub(super) struct Scheduler {
 struct Backlog {
     updates: u32,
     sequence: u64,
-    /// When the backlog began, or when the scheduler last acknowledged one of its updates.
+    /// When the task began to have unacknowledged updates, or when the scheduler last acknowledged one of
+    /// the task's updates.
     since: Now,
 }
 
@@ -179,7 +183,8 @@ impl Schedulers {
     }
 }
 
-/// The batch framework acknowledges the end of a task only when all tasks of its job have ended.
+/// Whether the task has ended and belongs to a batch job. Such a task may stay unacknowledged for long, because the
+/// batch framework acknowledges a task's end only when all tasks of the job have ended.
 fn is_ended_part_of_job(task: &TaskView) -> bool {
     task.latest.state.is_terminal() && task.info.as_ref().is_some_and(|info| info.job_id().is_some())
 }

@@ -1,4 +1,5 @@
-//! The list of servers that announce themselves. A server stays in it until an operator removes it.
+//! The list of servers that announce themselves to the master. A server stays in the list until an operator
+//! removes the server.
 
 use super::{Clock, clock_ahead_ms};
 use proto_types::{
@@ -14,26 +15,27 @@ pub(super) const BALANCER: &str = "haproxy-gen";
 /// A server that is silent for this long is down.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
-/// A load balancer that has not reported to this leader is down sooner. It may have died with the previous leader, and
-/// then its requests have been failing for the whole election.
+/// A load balancer that has not reported to this leader yet counts as down after this shorter time. The balancer may
+/// have died together with the previous leader, and requests to it have then been failing during the whole election.
 const FIRST_SILENCE_OF_BALANCER_MAX: Duration = Duration::from_secs(3);
 
-/// A live scheduler subscribes again within this time after the master has ended its stream. The master does that when
-/// the cluster gets its first user, for example.
+/// A live scheduler subscribes again within this time after the master has closed the scheduler's stream. The master
+/// closes streams, for example, when the cluster gets its first user.
 const RESUBSCRIPTION_MAX: Duration = Duration::from_secs(2);
 
-/// The largest difference between clocks that is no problem, in milliseconds.
+/// The detector reports a clock that differs from the master's clock by more than this many milliseconds.
 const CLOCK_DIFFERENCE_MAX_MS: u64 = 2000;
 
 const SERVERS_MAX: usize = 1024;
 
-/// A sender is one principal on one machine.
+/// The maximum number of listed servers that one principal may announce from one machine.
 const SERVERS_OF_SENDER_MAX: usize = 32;
 
-/// The role of an agent's proxy for stable addresses.
+/// The server role of the proxy that runs on an agent and gives services stable addresses.
 pub const VIP_PROXY: &str = "vip-proxy";
 
-/// Every agent may have a proxy. Proxies must not fill the list, because clients find the frameworks in it.
+/// The master lists no further proxy once the list has this many servers. Every agent may have a proxy, and proxies
+/// must not fill the list, because clients use the list to find the frameworks.
 const SERVERS_WITH_PROXIES_MAX: usize = 900;
 
 pub type StoredServers = BTreeMap<ServerKey, ServerState>;
@@ -42,9 +44,10 @@ pub type StoredServers = BTreeMap<ServerKey, ServerState>;
 pub struct ServerReport {
     pub state: ServerState,
     pub clock: Wall,
-    /// How far the server's clock is behind the master's, if the server measures that.
+    /// How far the server's clock is behind the master's clock, if the server measures that.
     pub behind_ms: Option<u64>,
-    /// When the server's process started by its own clock, if it reports that.
+    /// When the server's process started, according to the server's own clock. This is `None` if the server
+    /// does not report it.
     pub started: Option<Wall>,
 }
 
@@ -65,28 +68,29 @@ pub(super) struct Servers {
 #[derive(Debug)]
 pub(super) struct Server {
     pub(super) state: ServerState,
-    /// When the server last reported, or when the term began if it has not reported since.
+    /// When the server last reported. If the server has not reported in this term, this is the start of the term.
     last_seen: Now,
-    /// The times in the server's latest report, once it has reported to this leader.
+    /// The times in the server's latest report. This is `None` until the server has reported to this leader.
     report: Option<Timing>,
-    /// When the server stopped being its framework's scheduler. Its next report clears this.
+    /// When the server stopped being its framework's scheduler. The server's next report clears this field.
     lost: Option<Wall>,
-    /// When the connection of the server's scheduler ended. A report or a new subscription clears this.
+    /// When the server's scheduler lost its connection to the master. A report or a new subscription clears this field.
     disconnected: Option<Now>,
 }
 
 #[derive(Debug, Clone, Copy)]
 struct Timing {
-    /// How far its clock is ahead, in milliseconds.
+    /// How far the server's clock is ahead of the master's clock, in milliseconds.
     ahead_ms: i64,
-    /// The difference between the clocks, and when it began. It counts once two reports in a row have shown it, because
-    /// a single report may have been delayed.
+    /// If the server's clock is wrong, this has the difference in milliseconds and the time when the difference began.
+    /// A clock only counts as wrong after two reports in a row have shown the difference, because a single report may
+    /// have been delayed.
     wrong_clock: Option<(i64, Wall)>,
     started: Option<Wall>,
 }
 
 impl Server {
-    /// Whether the server leads this framework, or did so when it went down.
+    /// Whether the server is this framework's leading instance, or was the leading instance when the server went down.
     pub(super) fn leads(&self, framework: &FrameworkId) -> bool {
         !self.state.is_standby && self.state.framework.as_ref() == Some(framework)
     }
@@ -105,10 +109,11 @@ impl Server {
         self.state.silent_since.unwrap_or(self.last_seen.wall)
     }
 
-    /// Whether the report under `new_key` comes from this server, which has moved or restarted. The id is not enough:
-    /// a second process with a copy of the server's directory has the same id.
+    /// Whether the report under `new_key` comes from this same server after a move or a restart. Comparing the servers'
+    /// ids is not enough, because a second process with a copy of the server's directory has the same id.
     fn is_continued_by(&self, key: &ServerKey, new_key: &ServerKey, new: &ServerReport, now: Now) -> bool {
-        // Ids are not secret, so the id alone must not replace somebody else's entry.
+        // Server ids are not secret. So the principal or the address must match too, or anybody could replace another
+        // server's entry.
         let is_related = key.principal == new_key.principal || key.address == new_key.address;
         let has_id = is_related && !self.state.id.is_empty() && self.state.id == new.state.id;
         let is_local = key.address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
@@ -166,14 +171,15 @@ impl Servers {
                 server.state.is_standby = true;
             }
         }
-        // An instance only names its framework while it leads.
+        // An instance only reports its framework's id while it is the leader. So the master keeps the id
+        // from earlier reports.
         let remembered = before.filter(|before| before.state.id == state.id).and_then(|before| before.state.framework);
         state.framework = state.framework.or(remembered);
         self.known.insert(key, Server { state, last_seen: now, report: timing, lost: None, disconnected: None });
         Ok(())
     }
 
-    /// Removes the entry that a server had before its key changed.
+    /// If the reporting server is already listed under an older key, this removes and returns the old entry.
     fn take_predecessor(&mut self, key: &ServerKey, report: &ServerReport, now: Now) -> Option<Server> {
         let candidates = self.known.iter().filter(|(old, server)| server.is_continued_by(old, key, report, now));
         let old = candidates.max_by_key(|(old, _)| (old.address == key.address, old.machine == key.machine))?.0.clone();
@@ -194,7 +200,7 @@ impl Servers {
         Ok(())
     }
 
-    /// Records when the framework lost its scheduler. `None` means that a scheduler has subscribed again.
+    /// Records when the framework lost its scheduler. If `time` is `None`, a scheduler has subscribed again.
     pub(super) fn note_disconnection(&mut self, framework: &FrameworkId, time: Option<Now>) {
         for server in self.known.values_mut().filter(|server| server.leads(framework)) {
             server.disconnected = time;
@@ -210,7 +216,8 @@ impl Servers {
         for (key, server) in &mut self.known {
             let lasting = server.disconnected.filter(|time| now.monotonic.since(time.monotonic) >= RESUBSCRIPTION_MAX);
             server.lost = server.lost.or(lasting.map(|time| time.wall));
-            // A load balancer without an id has version 0.2, and needs longer to find a new leader.
+            // A load balancer without an id has version 0.2. That version needs longer to find a new leader, so it gets
+            // the normal timeout.
             let is_urgent = server.report.is_none() && key.role == BALANCER && !server.state.id.is_empty();
             let timeout = if is_urgent { FIRST_SILENCE_OF_BALANCER_MAX } else { SILENCE_MAX };
             if now.monotonic.since(server.last_seen.monotonic) >= timeout {
@@ -239,7 +246,8 @@ impl Servers {
         self.known.keys().any(|other| other.address == key.address && other.machine != key.machine)
     }
 
-    /// Returns the server's subject. Its name includes the machine if the address is ambiguous.
+    /// Returns the subject that names the server in a problem. The name includes the machine if a server on another
+    /// machine has the same address.
     pub(super) fn unique_subject(&self, key: &ServerKey) -> Subject {
         let mut named = subject(key);
         if self.is_ambiguous(key) {

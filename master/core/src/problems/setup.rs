@@ -16,9 +16,9 @@ pub struct SetupProblem {
     /// The end of the title, such as `has no cpu limits`.
     pub state: String,
     pub reason: String,
-    /// A command to run on the agent's machine, or an empty string if none helps.
+    /// A command that the operator can run on the agent's machine. This is an empty string if no command helps.
     pub command: String,
-    /// The apps on the agent that may fail because of it.
+    /// The apps on the agent that may fail because of this problem.
     pub apps: Vec<String>,
 }
 

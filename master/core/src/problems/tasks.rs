@@ -14,10 +14,11 @@ use std::{
     time::Duration,
 };
 
-/// A task starts within this time. A killed task ends within this time after its drain time and grace period.
+/// A task should start within this time. A killed task should end within its drain time, plus its grace
+/// period, plus this time.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A task that may have to download an image or files starts within this time.
+/// A task that may have to download an image or files should start within this time.
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 #[derive(Debug, Default)]
@@ -68,12 +69,13 @@ impl Tasks {
     pub(super) fn note(&mut self, key: &TaskKey, new: Option<&Arc<TaskView>>, now: Now) {
         let old = self.0.remove(key);
         let Some((view, phase)) = new.and_then(|view| Some((view, Phase::of(view)?))) else { return };
-        // A second kill may set a shorter policy, so the time counts from that kill.
+        // The wait restarts when the kill policy changes, because a second kill may have set shorter times.
         let since = old.filter(|old| old.phase == phase && old.view.kill == view.kill).map_or(now, |old| old.since);
         self.0.insert(key.clone(), Watched { view: Arc::clone(view), phase, since });
     }
 
-    /// One problem per framework and phase. An agent that is away is a problem of its own, so its tasks are left out.
+    /// Returns one problem for each framework with tasks that do not start, and one for each framework with tasks that
+    /// do not stop. Tasks on a disconnected agent are left out, because the detector already reports that agent.
     pub(super) fn problems(&self, agents: &Agents, schedulers: &Schedulers, now: Now) -> Vec<Problem> {
         let mut groups: BTreeMap<(&FrameworkId, Phase), Vec<(&TaskKey, &Watched)>> = BTreeMap::new();
         for (key, task) in &self.0 {

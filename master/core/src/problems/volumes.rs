@@ -1,4 +1,4 @@
-//! Describes persistent volumes that the registry lacks, and those whose agent is unreachable.
+//! Describes persistent volumes that the registry lacks, and persistent volumes whose agent is unreachable.
 
 use super::names;
 use crate::effect::{AgentView, VolumeState};
@@ -7,7 +7,8 @@ use proto_types::{
     wording::{count, shell_word},
 };
 
-/// Returns a sentence that names the volumes of these absent agents, if they have any.
+/// Returns a sentence that names the persistent volumes on `agents`, which are unreachable. Returns `None` if the
+/// agents have no volumes.
 pub fn volumes_at_stake<'a>(agents: impl IntoIterator<Item = &'a AgentView>) -> Option<String> {
     let volumes: Vec<_> = agents
         .into_iter()
@@ -19,7 +20,8 @@ pub fn volumes_at_stake<'a>(agents: impl IntoIterator<Item = &'a AgentView>) -> 
         .then(|| format!("The data of {} is only there: {named}.", count(volumes.len() as u64, "persistent volume")))
 }
 
-/// Returns the reason and the remedy for an agent's unreserved volumes. `agent` is the agent's name in commands.
+/// Returns the reason and the remedy for an agent's volumes that have no reservation. `agent` is the name to use for
+/// the agent in the suggested command.
 pub(super) fn unreserved(view: &AgentView, agent: &str) -> (String, String) {
     let volumes = &view.volume_details.unreserved;
     let reason = format!(
@@ -31,8 +33,8 @@ pub(super) fn unreserved(view: &AgentView, agent: &str) -> (String, String) {
     (reason, remedy.unwrap_or_else(|| format!("proffer volume list --agent {agent}")))
 }
 
-/// Returns the command that restores a volume's reservation. There is none if the volume's details are unknown, or if
-/// the reservation now belongs to another role.
+/// Returns the command that restores a volume's reservation. Returns `None` if the volume's details are unknown, or if
+/// a reservation with the same id now belongs to another role.
 fn reserve_command(view: &AgentView, agent: &str, volume: &VolumeInfo) -> Option<String> {
     let id = volume.reservation.as_ref()?;
     let role = volume.role.as_ref()?;

@@ -1,4 +1,4 @@
-//! Stores the records of users, tokens and machines. They are encrypted, so the core does not read them.
+//! Stores the records of users, tokens and machines. The records are encrypted, so the core does not read them.
 
 use crate::{LogIndex, Master};
 use proto_types::{Principal, registry::Fact};

@@ -1,5 +1,5 @@
-//! Replaces a lost registry. The master adopts the frameworks and tasks that agents and schedulers report, which it
-//! would otherwise treat as removed.
+//! Rebuilds a registry that was lost. The master adopts the frameworks and tasks that agents and schedulers report.
+//! Without adoption, the master would treat those frameworks as removed.
 
 use crate::{Master, effect::LogIndex, frameworks::Framework, state::ids::epoch_of};
 use proto_types::{
@@ -14,8 +14,9 @@ use std::{
     time::Duration,
 };
 
-/// The failover timeout of a framework that the master only knows from agents. Its own timeout was lost, and an
-/// operator who repairs a cluster may need days to restart the schedulers.
+/// The failover timeout of a framework that the master only knows from the reports of agents. The framework's real
+/// timeout was lost with the registry. This value is long, because an operator who repairs a cluster may need days to
+/// restart the schedulers.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// Running agents find a new leader within this time.
@@ -24,13 +25,14 @@ const RETURN_TIME: Duration = Duration::from_secs(30);
 /// The master's record of a lost registry.
 #[derive(Debug)]
 pub(crate) struct Adoption {
-    /// The lost registry has issued the ids of this epoch and of earlier ones.
+    /// Ids with this epoch or an earlier epoch come from the lost registry.
     above: Epoch,
-    /// The frameworks with such ids that have been removed since.
+    /// The frameworks from the lost registry that a master has removed after the loss.
     dead_frameworks: BTreeSet<FrameworkId>,
     forgotten_agents: BTreeSet<AgentId>,
     term_began: Wall,
-    /// Until this time, unknown agents may return with unknown tasks.
+    /// Until this time, agents that only the lost registry knew may still register, and may report tasks that the
+    /// master does not know.
     expects_until: Monotonic,
 }
 
@@ -39,7 +41,7 @@ impl Adoption {
         Self { above, dead_frameworks: BTreeSet::new(), forgotten_agents: BTreeSet::new(), term_began, expects_until }
     }
 
-    /// Records another loss, which covers the epochs up to `above`.
+    /// Records that the registry was lost again. The newly lost registry had issued ids with epochs up to `above`.
     pub(crate) fn extend(&mut self, above: Epoch, expects_until: Monotonic) {
         self.above = self.above.max(above);
         self.expects_until = expects_until;
@@ -49,7 +51,7 @@ impl Adoption {
         epoch_of(id).is_some_and(|epoch| epoch <= self.above)
     }
 
-    /// Lists the facts that rebuild this record.
+    /// Lists the log entries from which a new leader can rebuild this record.
     pub(crate) fn facts(&self) -> impl Iterator<Item = Fact> {
         let dead = self.dead_frameworks.iter().map(|id| Fact::FrameworkRemoved { framework: id.clone() });
         let forgotten = self.forgotten_agents.iter().map(|id| Fact::AgentForgotten { agent: id.clone() });
@@ -78,8 +80,8 @@ impl Master {
         self.adoption.as_ref().is_some_and(|adoption| self.now.monotonic < adoption.expects_until)
     }
 
-    /// Whether agents may still report volumes that this registry lacks. The master waits less long for the volumes of
-    /// unknown agents than for their tasks, because the wait delays new volumes.
+    /// Whether agents may still report volumes that this registry lacks. The master waits a shorter time for the
+    /// volumes of unknown agents than for their tasks, because this wait delays the creation of new volumes.
     pub(crate) fn expects_lost_volumes(&self) -> bool {
         let early = self.now.monotonic + self.config.reregistration_timeout.saturating_sub(RETURN_TIME);
         self.adoption.as_ref().is_some_and(|adoption| {
@@ -98,7 +100,7 @@ impl Master {
         }
     }
 
-    /// Records that a gone agent is forgotten, so that the master does not adopt the agent again.
+    /// Records that the master has forgotten a gone agent, so that the master does not adopt the agent again.
     pub(crate) fn remember_forgotten_agent(&mut self, id: &AgentId) {
         if let Some(adoption) = &mut self.adoption
             && adoption.is_from_lost_registry(id.as_str())

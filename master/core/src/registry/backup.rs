@@ -9,14 +9,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug)]
 pub struct RestoredRegistry {
-    /// The restored changes. [`Fact::ClusterAdopted`] must follow them, so that the master accepts agents and
-    /// frameworks that are newer than the backup.
+    /// The entries of the restored registry. The caller must append [`Fact::ClusterAdopted`] after these entries, so
+    /// that the master accepts agents and frameworks that are newer than the backup.
     pub changes: Vec<RegistryChange>,
     /// The agents that are restored as deactivated, because they were draining, in maintenance or deactivated.
     pub deactivated: BTreeSet<AgentId>,
-    /// The new ids under which the backup's services have registered since the backup, each with the service's name.
+    /// The new framework ids that services from the backup have got after the backup was made. The value is the
+    /// service's name.
     pub later_ids: BTreeMap<FrameworkId, String>,
-    /// For each service that was torn down since the backup, this maps its old id to its new one.
+    /// Maps a service's old framework id to its new id, if the old framework was torn down after the backup was made.
     pub successors: BTreeMap<FrameworkId, FrameworkId>,
 }
 
@@ -25,7 +26,8 @@ impl RestoredRegistry {
     #[must_use]
     pub fn new(backup: Vec<RegistryChange>, present: &[RegistryChange], now: Wall) -> Self {
         let (mut changes, mut deactivated) = without_deadlines(backup, now);
-        // Somebody may be working on a machine that was taken out of service since the backup.
+        // An agent that was taken out of service after the backup stays deactivated, because somebody may
+        // be working on its machine.
         for agent in &out_of_service(present, now) - &out_of_service(&changes, now) {
             let Some(admitted) = admission(present, &agent) else { continue };
             if admission(&changes, &agent).is_none() {
@@ -34,7 +36,8 @@ impl RestoredRegistry {
             deactivated.insert(agent.clone());
             changes.push(RegistryChange { principal: Principal::anonymous(), fact: Fact::AgentDeactivated { agent } });
         }
-        // The list of servers describes the machines, which a restore does not change. A new log has no such list.
+        // The present list of servers replaces the backup's list, because a restore does not change which servers run.
+        // A new, empty log has no list of servers, so the backup's list stays in that case.
         let is_of_server = |change: &RegistryChange| matches!(change.fact, Fact::ServerChanged(_));
         if present.iter().any(is_of_server) {
             changes.retain(|change| !is_of_server(change));
@@ -102,9 +105,10 @@ fn service_of(change: &RegistryChange) -> Option<(FrameworkId, String)> {
     Some((info.id.clone().filter(|_| change.principal.is_service())?, info.name.clone()))
 }
 
-/// Returns the changes of the frameworks that users have registered since the backup, and of the new ids of the
-/// backup's services. Agents report these frameworks' tasks, but not their owners. The lasting names and stored state
-/// are kept too, because the tasks keep running.
+/// Returns the entries of `present` that the restore must keep for frameworks that are newer than the backup. Such a
+/// framework either belongs to a user, or is a service from the backup under a new id. The entries are needed because
+/// agents report a framework's tasks, but not its owner. The result also has the frameworks' lasting names and stored
+/// state, because their tasks keep running.
 fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Vec<RegistryChange> {
     let removed = backup.iter().chain(present).filter_map(removed);
     let settled: BTreeSet<_> = backup.iter().filter_map(registered).chain(removed).collect();
@@ -114,7 +118,8 @@ fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Ve
             && registered(change).is_some_and(|id| !settled.contains(&id))
     };
     let later: BTreeSet<_> = present.iter().filter(is_later).filter_map(registered).collect();
-    // An owner can have only one framework with each lasting name, and the backup's framework keeps the name.
+    // An owner can have only one framework with each lasting name. If a newer framework has the same name as a
+    // framework in the backup, the framework in the backup keeps the name.
     let taken: BTreeSet<_> = lasting_names(backup).into_values().collect();
     let names = lasting_names(present);
     let is_kept = |change: &&RegistryChange| match &change.fact {
@@ -147,8 +152,8 @@ fn lasting_names(changes: &[RegistryChange]) -> BTreeMap<FrameworkId, (Option<&s
     names
 }
 
-/// Maps each service's id that no longer exists to its new id. An id that still exists is left out, because it may
-/// still have tasks.
+/// Maps the framework id that a service has in the backup to the service's new id, if the old framework no longer
+/// exists. An old framework that still exists is left out, because it may still have tasks.
 fn successors(
     backup: &[RegistryChange],
     present: &[RegistryChange],
@@ -163,8 +168,9 @@ fn successors(
     gone.filter_map(|(id, name)| Some((id, later_id(&name)?))).collect()
 }
 
-/// Removes all facts that would stop running tasks, because their cause may have passed since the backup. Also returns
-/// the agents that are deactivated instead of drained.
+/// Removes all entries from a backup that would make the master stop running tasks, because the reason for stopping
+/// them may no longer apply. A drain becomes a deactivation. Returns the remaining entries, and the agents that were
+/// deactivated in this way.
 fn without_deadlines(registry: Vec<RegistryChange>, now: Wall) -> (Vec<RegistryChange>, BTreeSet<AgentId>) {
     let mut kept = Vec::new();
     let mut deactivated = BTreeSet::new();

@@ -213,8 +213,9 @@ impl Master {
         }
     }
 
-    /// Sets the timers of a new term. Agents and connected frameworks get at least the re-registration timeout to
-    /// return. A framework that was already away gets the stored rest of its failover timeout.
+    /// Sets the timers of a new term. Agents, and frameworks that had a connected scheduler, get at least the
+    /// re-registration timeout to return. A framework that already had no scheduler gets the remaining failover timeout
+    /// that the registry has stored.
     fn start_timers(&mut self, remaining: &BTreeMap<FrameworkId, Duration>) {
         let changed: Vec<_> = self.agents.iter().map(|(id, _)| id.clone()).collect();
         for id in changed {
@@ -238,8 +239,8 @@ impl Master {
         let frameworks: Vec<_> =
             self.frameworks.iter().map(|(id, framework)| (id.clone(), framework.info.failover_timeout)).collect();
         for (id, timeout) in frameworks {
-            // A connected scheduler has lost its leader, so it gets as long as agents do, even if its own timeout is
-            // shorter.
+            // A scheduler that was connected has only lost its leader. So it gets at least as long to return as agents
+            // do, even if its framework's failover timeout is shorter.
             let left = remaining.get(&id).copied().unwrap_or(timeout.max(self.config.reregistration_timeout));
             self.arm_failover(&id, left);
             self.subscribe_roles(&id);

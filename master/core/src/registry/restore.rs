@@ -1,11 +1,12 @@
-//! Detects that the registry was restored from a backup, when agents or schedulers have seen later epochs than it
-//! knows.
+//! Detects that the registry was restored from a backup. The sign is that an agent or a scheduler has seen a later
+//! epoch than the registry knows.
 
 use crate::{Body, Master, state::ids::epoch_of};
 use proto_types::{Epoch, Principal, link::Registration, registry::Fact};
 
-/// The largest plausible step from one epoch to the next. Steps can be large, because a registry that replaces a lost
-/// one starts at the hours since 1970. A larger step means that the data is damaged.
+/// The largest plausible difference between one epoch and the next. The difference can be large, because a registry
+/// that replaces a lost registry uses the number of hours since 1970 as its first epoch. A larger difference means that
+/// the data is damaged.
 const STEP_MAX: u64 = 1 << 32;
 
 impl Master {
@@ -26,10 +27,10 @@ impl Master {
         epoch.0.saturating_sub(self.epoch.0) > STEP_MAX
     }
 
-    /// Ends the term, because an agent or scheduler has seen an epoch that this registry does not know. If another
-    /// master leads, the write below fails, which also ends the term. Otherwise the registry was restored from a
-    /// backup. The next term then begins above that epoch, and adopts the agents and frameworks that the registry has
-    /// lost.
+    /// Ends the term, because an agent or scheduler has seen the epoch `seen`, which this registry does not know. There
+    /// are two possible causes. If another master leads, this function's write to the log fails, which also ends the
+    /// term. Otherwise, the registry was restored from a backup. The next term then gets a higher epoch than `seen`,
+    /// and adopts the agents and frameworks that the registry has lost.
     pub(crate) fn on_later_epoch(&mut self, principal: &Principal, seen: Epoch) {
         if self.later_epoch.is_some_and(|known| known >= seen) || self.is_impossible_epoch(seen) {
             return;

@@ -1,5 +1,5 @@
-//! Stores the list of the cluster's servers. The problem detector watches the servers, so the core only stores the
-//! list.
+//! Stores the list of the cluster's servers in the registry. The core does nothing else with the list, because the
+//! problem detector watches the servers.
 
 use crate::{LogIndex, Master};
 use proto_types::{Principal, registry::Fact, server::ServerChange};

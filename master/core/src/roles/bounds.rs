@@ -1,4 +1,4 @@
-//! The limits and guarantees of roles, and the reservations that count towards both.
+//! Implements the limits and guarantees of roles. A role's reservations count towards both its limit and its guarantee.
 
 use super::{Node, Roles, ancestors};
 use proto_types::{
@@ -11,23 +11,23 @@ use std::{
 };
 
 impl Node {
-    /// Returns how much of a resource the role and its subroles have. This is their allocation plus their idle
-    /// reservations.
+    /// Returns how much of a resource the role and its subroles hold, which is the allocated amount plus
+    /// the idle reservations.
     pub(super) fn consumed(&self, name: &ResourceName) -> Scalar {
         let idle = self.reserved.get(name).saturating_sub(self.reserved_allocated.get(name));
         self.allocated.get(name) + idle
     }
 
-    /// Computes the unused part of the role's guarantee. `offered` counts as unused, and the amount that stays free for
-    /// subroles counts as used.
+    /// Computes the unused part of the role's guarantee. The resources `offered` count as unused. The resources that
+    /// must stay free for the subroles' guarantees count as used.
     pub(crate) fn unused_guarantee(&self, offered: &Quantities) -> Quantities {
         let has =
             |name: &ResourceName| self.consumed(name).saturating_sub(offered.get(name)) + self.need_below.get(name);
         self.guarantee.iter().map(|(name, amount)| (name.clone(), amount.saturating_sub(has(name)))).collect()
     }
 
-    /// Computes the resources that must stay free for the role. This is the unused part of its own guarantee or of its
-    /// subroles' guarantees, whichever is larger.
+    /// Computes the resources that must stay free for the role. This is the larger of two amounts: the unused part of
+    /// the role's own guarantee, and the unused part of its subroles' guarantees.
     fn needs(&self) -> Quantities {
         let mut need = self.need_below.clone();
         for (name, guaranteed) in self.guarantee.iter() {
@@ -39,8 +39,8 @@ impl Node {
 }
 
 impl Roles {
-    /// Records an agent that is expected back after a failover. Its tasks may belong to any role, so every limit counts
-    /// all its resources.
+    /// Records the resources of an agent that should register again after a failover. The agent's unknown tasks may
+    /// belong to any role, so all of the agent's resources count against every role's limit.
     pub(crate) fn expect(&mut self, resources: &Resources) {
         self.missing.add(resources);
     }
@@ -64,14 +64,14 @@ impl Roles {
         self.get(role).is_some_and(|node| !node.guarantee.is_empty())
     }
 
-    /// Returns the time that the role's tasks get to stop when a guarantee needs their room. It is `None` unless the
-    /// role or an ancestor is reclaimable.
+    /// Returns the grace period of the role's tasks when the master kills them to meet another role's guarantee.
+    /// Returns `None` unless the role or an ancestor is reclaimable.
     pub(crate) fn reclaimable(&self, role: &Role) -> Option<Duration> {
         self.upwards(role).find_map(|(_, node)| node.reclaimable)
     }
 
-    /// Whether the role is certainly within its limits, even if it uses all resources of the agents that have not
-    /// returned.
+    /// Whether the role is within its limits even in the worst case, in which the role also uses all resources of the
+    /// agents that have not registered since the failover.
     pub(crate) fn is_within_limits(&self, role: &Role) -> bool {
         self.upwards(role).all(|(_, node)| {
             node.limit.iter().all(|(name, bound)| node.consumed(name) + self.missing.get(name) <= *bound)
@@ -83,7 +83,7 @@ impl Roles {
         self.upwards(role).any(|(_, node)| !node.reserved.is_empty())
     }
 
-    /// Returns a counter that grows whenever the amount that must stay free for some role changes.
+    /// Returns a counter that increases whenever the resources that must stay free for any guarantee change.
     pub(crate) fn need_changes(&self) -> u64 {
         self.need_changes
     }
@@ -93,13 +93,15 @@ impl Roles {
         &self.missing
     }
 
-    /// Computes how much more the role may get under its own limit and those of its ancestors. The resources of agents
-    /// that have not returned count as the role's, so that the limits still hold when these agents return.
+    /// Computes how much more the role may get under its own limit and the limits of its ancestors. The role counts as
+    /// using all resources of the agents that have not registered since the failover. So the limits still hold when
+    /// those agents register with their tasks.
     pub(crate) fn headroom(&self, role: &Role) -> Limits {
         self.headroom_beside(role, &BTreeMap::new())
     }
 
-    /// Like [`Roles::headroom`], but also counts the `planned` amount of each role, which includes its subroles.
+    /// Like [`Roles::headroom`], but also counts the resources in `planned` as used. Each role's entry in `planned`
+    /// includes its subroles.
     pub(crate) fn headroom_beside(&self, role: &Role, planned: &BTreeMap<Role, Quantities>) -> Limits {
         let mut headroom = Limits::default();
         for (ancestor, node) in self.upwards(role) {
@@ -126,8 +128,8 @@ impl Roles {
         excess
     }
 
-    /// Computes the resources that must stay free for other roles' guarantees when this role gets an offer. Its own
-    /// subroles count as other roles.
+    /// Computes the resources that must stay free for other roles' guarantees when `role` gets an offer. The subroles
+    /// of `role` count as other roles.
     pub(crate) fn withheld_from(&self, role: &Role) -> Quantities {
         let mut withheld = Quantities::default();
         if self.need.is_empty() {
@@ -145,7 +147,8 @@ impl Roles {
         larger(&withheld.minus(&self.borrowed(&BTreeMap::new())), &self.unlent_to(role))
     }
 
-    /// Computes the resources that must stay free for those guarantees of other roles that may not be borrowed.
+    /// Computes the resources that `role` must leave free even if it is reclaimable. They are the unused guarantees of
+    /// the other roles in `self.unlent`, which nobody may borrow.
     pub(crate) fn unlent_to(&self, role: &Role) -> Quantities {
         let others = self.unlent.iter().filter(|other| !role.is_within(other)).filter_map(|other| self.get(other));
         others.fold(Quantities::default(), |sum, node| sum.plus(&node.need.minus(&node.need_below)))
@@ -162,16 +165,16 @@ impl Roles {
         }
     }
 
-    /// Finds the nearest guarantee of the role or an ancestor whose unused part is not free. Returns that guarantee's
-    /// role and the missing amount.
+    /// Looks for an unmet guarantee, starting at `role` and going up. A guarantee is unmet if `free` does not cover its
+    /// unused part. Returns the role with that guarantee, and the missing amount.
     pub(crate) fn unmet_guarantee(&self, role: &Role, free: &Quantities) -> Option<(Role, Quantities)> {
         let guaranteed = self.upwards(role).filter(|(_, node)| !node.guarantee.is_empty());
         let lack = |node: &Node| node.need.minus(&node.need_below).minus(&free.minus(&self.unlent_to(role)));
         guaranteed.map(|(above, node)| (above.clone(), lack(node))).find(|(_, lack)| !lack.is_empty())
     }
 
-    /// Computes the resources that guarantees can take back from reclaimable roles, without counting `offered`. That
-    /// amount need not stay free.
+    /// Computes the resources that reclaimable roles have borrowed, without the resources in `offered`. The master can
+    /// take borrowed resources back for a guarantee, so it can keep that much less free.
     pub(crate) fn borrowed(&self, offered: &BTreeMap<Role, Quantities>) -> Quantities {
         let mut borrowed = Quantities::default();
         for (role, node) in self.borrowers.iter().filter_map(|role| Some((role, self.get(role)?))) {
@@ -185,19 +188,20 @@ impl Roles {
         borrowed
     }
 
-    /// Returns the cluster's total, including the agents that have not returned after a failover.
+    /// Returns the cluster's total resources, including those of agents that have not registered since the failover.
     pub(crate) fn capacity(&self) -> Quantities {
         let mut capacity = self.total.clone();
         capacity.join(&self.missing);
         capacity
     }
 
-    /// Computes the sum of all guarantees if `role` had this guarantee.
+    /// Computes what the sum of all guarantees would be if `role` had this guarantee.
     pub(crate) fn guaranteed_with(&self, role: &Role, guarantee: &Quantities) -> Quantities {
         self.guarantee_sums_with(role, guarantee).pop().unwrap_or_default()
     }
 
-    /// Updates the sums of guarantees. Call this before the role's own guarantee changes.
+    /// Updates the stored sums of guarantees for a new `guarantee` of the role. Call this while the role's node still
+    /// has the old guarantee.
     pub(super) fn update_guarantee_sums(&mut self, role: &Role, guarantee: &Quantities) {
         let mut sums = self.guarantee_sums_with(role, guarantee);
         self.guaranteed = sums.pop().unwrap_or_default();
@@ -206,8 +210,8 @@ impl Roles {
         }
     }
 
-    /// Computes the sums of guarantees if `role` had this guarantee. The list has the sum below the role, then the sum
-    /// below each ancestor, and last the sum for the cluster.
+    /// Computes what the sums of guarantees would be if `role` had this guarantee. The list starts with the sum for the
+    /// subroles of `role`, continues with the same sum for each ancestor, and ends with the sum for the cluster.
     fn guarantee_sums_with(&self, role: &Role, guarantee: &Quantities) -> Vec<Quantities> {
         let none = Quantities::default();
         let mut old = none.clone();
@@ -225,7 +229,7 @@ impl Roles {
         sums
     }
 
-    /// Recomputes the amounts that must stay free for the role and its ancestors.
+    /// Recomputes the resources that must stay free for the guarantees of the role and its ancestors.
     pub(super) fn update_needs(&mut self, role: &Role) {
         if self.guaranteed.is_empty() && self.need.is_empty() {
             return;
@@ -248,7 +252,8 @@ impl Roles {
         }
     }
 
-    /// Calls `apply` with each reserved resource, for the role of its reservation and for that role's ancestors.
+    /// Calls `apply` for each reserved resource: once with the node of the reservation's role, and once with the node
+    /// of each ancestor of that role.
     pub(super) fn count_reserved(&mut self, resources: &Resources, apply: impl Fn(&mut Node, &Quantities)) {
         if !resources.has_reservations() {
             return;

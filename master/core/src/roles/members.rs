@@ -1,16 +1,18 @@
-//! The members of one entry of the ranking, with an index that lets a search skip long runs of members.
+//! The sorted children (members) of one node in the ranking's tree. An index lets a search skip many members at once.
 
 use super::slots::{Slot, Slots};
 use std::ops::Range;
 
-/// A search tests this many members one by one. Smaller blocks make searches faster, and moves slower. Tests have few
-/// frameworks, so they need tiny blocks to use the index.
+/// The number of members in one block of the index. A search tests the members of a block one by one. Smaller blocks
+/// make searching faster, and make moving a member slower. Tests have few frameworks, so they need tiny blocks to
+/// exercise the index.
 const BLOCK: usize = if cfg!(test) { 2 } else { 64 };
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Members {
     order: Vec<Slot>,
-    /// For each full block, the set of all members up to its end. A move changes two bits in each set that it crosses.
+    /// For each full block, the set of all members from the start of `order` to the end of that block. Moving a member
+    /// past the end of a block changes two bits in that block's set.
     prefixes: Vec<Slots>,
 }
 
@@ -19,9 +21,9 @@ impl Members {
         &self.order
     }
 
-    /// Returns the first position at or after `start` whose member is in neither set.
+    /// Returns the first position at or after `start` whose member is in neither `first_set` nor `second_set`.
     pub(crate) fn first_outside(&self, start: usize, [first_set, second_set]: [&Slots; 2]) -> Option<usize> {
-        // Test the rest of the block one by one. This always includes `start`, which is the usual answer.
+        // First test the members from `start` to the end of its block one by one. The answer is usually `start` itself.
         let next_block = start.next_multiple_of(BLOCK);
         let among = |range: Range<usize>| {
             range.take_while(|position| *position < self.order.len()).find(|position| {
@@ -60,7 +62,8 @@ impl Members {
         let slot = self.order[from];
         let blocks = from.min(to) / BLOCK..from.max(to) / BLOCK;
         for (prefix, block) in self.prefixes[blocks.clone()].iter_mut().zip(blocks) {
-            // The member next to the block's end crosses that end in the other direction.
+            // When `slot` moves across the end of this block, the member next to that boundary crosses it in the
+            // opposite direction.
             let neighbour = self.order[(block + 1) * BLOCK - usize::from(to < from)];
             prefix.toggle(slot);
             prefix.toggle(neighbour);

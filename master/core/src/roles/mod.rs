@@ -1,8 +1,9 @@
 //! The tree of roles. It records the allocations of roles and frameworks, and the order in which they get offers.
 //!
 //! The order follows weighted dominant resource fairness (Ghodsi et al., NSDI 2011), as in Mesos's hierarchical sorter.
-//! A changed allocation moves one framework and the roles above it in the [`Ranking`]. A change of the cluster's total
-//! affects every share above zero, so these shares are recomputed once, before the next round.
+//! When a framework's allocation changes, only that framework and the roles above it move in the [`Ranking`]. A change
+//! of the cluster's total resources affects every share above zero. The master then recomputes all those shares once,
+//! before the next allocation round.
 
 mod bounds;
 mod members;
@@ -35,9 +36,10 @@ pub(crate) const WEIGHT_DEFAULT_MILLI: u64 = 1000;
 pub(crate) struct Roles {
     nodes: Table<Role, Node>,
     rankings: Rankings,
-    /// The clients, indexed by their slots in the ranking. Only the slots of frameworks and owners are used.
+    /// The allocation of each framework and each user, indexed by its slot in the ranking. The slots of
+    /// roles are unused here.
     clients: Vec<Client>,
-    /// The services that have weights.
+    /// The slots of the services to which the planner has given a weight.
     weighted: Vec<Slot>,
     /// The roles that have any allocation.
     holding: BTreeSet<Role>,
@@ -53,19 +55,19 @@ pub(crate) struct Roles {
     borrowers: OrdSet<Role>,
     /// The roles whose guarantees reclaimable roles may not borrow.
     unlent: BTreeSet<Role>,
-    /// Counts the changes of the amounts that must stay free for guarantees.
+    /// Counts how often the resources that must stay free for guarantees have changed.
     need_changes: u64,
     /// The resources that must stay free for the guarantees of all roles.
     need: Quantities,
-    /// The resources of the agents that have not returned after a failover. Any role may be using them.
+    /// The resources of the agents that have not registered since the failover. Any role may be using these resources.
     missing: Quantities,
 }
 
-/// The roles that may have more room than in the last round.
+/// The roles whose limits may allow more resources now than they did in the last allocation round.
 #[derive(Debug, Default)]
 pub(crate) struct RelaxedLimits {
     pub(crate) all: bool,
-    /// These roles and their subroles are affected, even if `all` is false.
+    /// The limits of these roles and their subroles may allow more, even if `all` is false.
     pub(crate) within: BTreeSet<Role>,
 }
 
@@ -89,15 +91,16 @@ pub(crate) struct Node {
     need_below: Quantities,
     /// The sum of the subroles' guarantees.
     guaranteed_below: Quantities,
-    /// The allocation of the frameworks in this role itself, without its subroles.
+    /// The resources allocated to frameworks directly in this role. Subroles do not count.
     own: Quantities,
     slot: Slot,
-    /// The entry in the ranking that holds the frameworks of this role itself.
+    /// The entry in the ranking that groups the frameworks directly in this role.
     pub(crate) own_slot: Slot,
     children: usize,
     clients: Map<FrameworkId, Slot>,
     owners: Map<String, Slot>,
-    /// Views share this set, so publishing a change of the role does not copy it.
+    /// The frameworks that are subscribed to the role. The published `RoleView` shares this set, so publishing a change
+    /// of the role does not copy the set.
     subscribed: OrdSet<FrameworkId>,
 }
 
@@ -171,10 +174,11 @@ impl Roles {
         self.touched.take()
     }
 
-    /// Adds an agent's resources to the cluster's total, and its reservations to their roles.
+    /// Adds an agent's resources to the cluster's total. Also adds each of the agent's reservations to the
+    /// reserving role.
     pub(crate) fn add_total(&mut self, resources: &Resources) {
         self.total.add(resources);
-        // A role at its limit can still use its reservations.
+        // A new reservation may unblock a waiting role, because a role at its limit can still use its reservations.
         self.relaxed.all |= resources.iter().any(|resource| resource.kind.reservation.is_some());
         self.stale = true;
         self.count_reserved(resources, |node, amounts| node.reserved.join(amounts));
@@ -218,7 +222,8 @@ impl Roles {
         self.touched.insert(role.clone());
     }
 
-    /// Ends the framework's subscription to the role. Its remaining allocation stays in the accounts.
+    /// Ends the framework's subscription to the role. The resources that the framework still holds stay
+    /// charged to the role.
     pub(crate) fn unsubscribe(&mut self, role: &Role, framework: &FrameworkId) {
         self.deactivate(role, framework);
         if let Some(node) = self.nodes.get_mut(role) {
@@ -244,7 +249,7 @@ impl Roles {
         self.rankings.change(|ranking| ranking.note_launch(slot));
     }
 
-    /// Returns the handle of the framework with this active entry.
+    /// Returns the handle of the framework that has this slot. The slot must be active.
     pub(crate) fn framework_at(&self, slot: Slot) -> Handle {
         self.clients[slot as usize].framework
     }
@@ -259,7 +264,7 @@ impl Roles {
         self.allocate_to(role, slot, resources);
     }
 
-    /// Like [`Roles::allocate`], but takes the framework's entry in the role.
+    /// Like [`Roles::allocate`], but identifies the framework by its slot in the role.
     pub(crate) fn allocate_to(&mut self, role: &Role, slot: Slot, resources: &Resources) {
         self.count_reserved(resources, |node, amounts| node.reserved_allocated.join(amounts));
         self.change(role, slot, |amounts| amounts.add(resources));
@@ -277,14 +282,15 @@ impl Roles {
         }
     }
 
-    /// Notes that the limits of the role and its ancestors may allow more now.
+    /// Records that the limits of the role and its ancestors may allow more resources now, so that the
+    /// allocator tries again.
     fn relax(&mut self, role: &Role) {
         if let Some((highest, _)) = self.upwards(role).filter(|(_, node)| !node.limit.is_empty()).last() {
             self.relaxed.within.insert(highest.clone());
         }
     }
 
-    /// Whether some limit may allow more than at the last [`Roles::take_relaxed`].
+    /// Whether some limit may allow more resources now than when [`Roles::take_relaxed`] was last called.
     pub(crate) fn has_relaxed_limits(&self) -> bool {
         self.relaxed.all || !self.relaxed.within.is_empty()
     }
@@ -293,7 +299,7 @@ impl Roles {
         std::mem::take(&mut self.relaxed)
     }
 
-    /// Computes the role's dominant share in thousandths of the cluster, without its weight.
+    /// Computes the role's dominant share in thousandths of the cluster. The role's weight is ignored.
     pub(crate) fn share_milli(&self, node: &Node) -> u64 {
         (dominant(&node.allocated, &self.total) * 1000 / WHOLE) as u64
     }
@@ -311,8 +317,8 @@ impl Roles {
         }
     }
 
-    /// Returns the order in which frameworks get room without GPUs. It uses the cluster's total at the last
-    /// [`Roles::refresh`].
+    /// Returns the order in which frameworks are offered resources that include no GPUs. The shares are based on the
+    /// cluster's total at the last [`Roles::refresh`].
     pub(crate) fn ranking(&self) -> &Ranking {
         &self.rankings.without_gpus
     }
@@ -330,8 +336,8 @@ impl Roles {
         std::iter::successors(first, move |(_, node)| known(node.parent.as_ref()?))
     }
 
-    /// Changes the allocation of the framework with this entry, and that of its owner, its role and the role's
-    /// ancestors.
+    /// Applies a change to the allocation of the framework with the slot `client`. Applies the same change to the
+    /// framework's user, to the role, and to the role's ancestors.
     fn change(&mut self, role: &Role, client: Slot, apply: impl Fn(&mut Quantities)) {
         let Some(mut node) = self.nodes.get_mut(role) else { return };
         let owner = Some(self.rankings.without_gpus.parent(client)).filter(|parent| *parent != node.own_slot);
@@ -366,12 +372,12 @@ impl Roles {
         self.update_needs(role);
     }
 
-    /// Whether the client with this entry is inactive and has no allocation.
+    /// Whether the framework or user with this slot is inactive and holds no resources.
     fn is_idle(&self, slot: Slot) -> bool {
         !self.ranking().is_active(slot) && self.clients[slot as usize].allocated.is_empty()
     }
 
-    /// Computes the shares again if the cluster's total changed.
+    /// Recomputes the shares if the cluster's total has changed since they were last computed.
     pub(crate) fn refresh(&mut self) {
         if !std::mem::take(&mut self.stale) {
             return;

@@ -1,7 +1,9 @@
-//! Within a role, users are ranked before their frameworks, so that starting more schedulers gains nothing.
+//! Ranks the users (owners) within a role. The allocator first picks a user, and then one of that user's frameworks. So
+//! a user gains nothing by starting more schedulers.
 //!
-//! A framework that no user has started is ranked by itself. If it is one of the cluster's services, its tasks also
-//! count for their owners, and its weight follows the number of users that it works for.
+//! A framework that no user has started is ranked directly in its role. If such a framework is one of the cluster's
+//! services, each of its tasks also counts towards the share of the user who owns the task. A service's weight grows
+//! with the number of users that the service works for.
 
 use super::{
     Roles,
@@ -13,17 +15,18 @@ use crate::state::collections::Handle;
 use proto_types::{FrameworkId, Role, resources::Quantities};
 use std::collections::BTreeMap;
 
-/// A framework or an owner in one role.
+/// The allocation of one framework or one user (owner) in one role.
 #[derive(Debug, Default)]
 pub(super) struct Client {
     pub(super) allocated: Quantities,
-    /// The handle of a framework, which is set when the framework is activated. Owners do not use this field.
+    /// If this client is a framework, the handle that was stored when the framework was activated. Otherwise, this
+    /// field is unused.
     pub(super) framework: Handle,
-    /// The number of an owner's frameworks. Frameworks do not use this field.
+    /// If this client is a user, the number of that user's frameworks. Otherwise, this field is unused.
     frameworks: u32,
-    /// The weights of a service.
+    /// If this client is a service, its weights in the rankings without and with GPUs.
     weights_milli: Option<ByScope<u64>>,
-    /// The resources that a service's tasks use, by the entries of their owners.
+    /// If this client is a service, the resources that its tasks use for each user. The key is the user's slot.
     by_owner: BTreeMap<Slot, Quantities>,
 }
 
@@ -35,7 +38,8 @@ impl Client {
 }
 
 impl Roles {
-    /// Moves the framework below the user who has started it. The caller must activate the framework again.
+    /// Moves the framework's entry in the ranking below the entry of the user who started the framework. The move
+    /// deactivates the framework, so the caller must activate it again.
     pub(crate) fn set_owner(&mut self, role: &Role, framework: &FrameworkId, owner: Option<&str>) {
         let slot = self.ensure_client(role, framework);
         let old = self.ranking().parent(slot);
@@ -55,7 +59,8 @@ impl Roles {
         self.leave_owner(role, old, &allocated);
     }
 
-    /// Changes the amount that a service's tasks use for one user. The service must still be charged with these tasks.
+    /// Changes the resources that a service's tasks use on behalf of one user. Call this only while those tasks are
+    /// charged to the service.
     pub(crate) fn count_for_owner(
         &mut self,
         role: &Role,
@@ -75,12 +80,12 @@ impl Roles {
         self.drop_owner_if_unused(role, owner);
     }
 
-    /// Returns the user who has started the framework with this entry.
+    /// Returns the user who started the framework in this slot.
     pub(crate) fn owner_at(&self, slot: Slot) -> Option<&str> {
         self.ranking().member(self.ranking().parent(slot)).owner()
     }
 
-    /// Lists the resources that the service with this entry uses for each user.
+    /// Lists the resources that the service in this slot uses on behalf of each user.
     pub(crate) fn use_by_owner(&self, slot: Slot) -> impl Iterator<Item = (&str, &Quantities)> {
         let parts = self.clients[slot as usize].by_owner.iter();
         parts.filter_map(|(owner, used)| Some((self.ranking().member(*owner).owner()?, used)))
@@ -92,7 +97,7 @@ impl Roles {
         owners.map(|(name, slot)| (name.as_str(), &self.clients[*slot as usize].allocated))
     }
 
-    /// Replaces the weights of all services. A weight of 1000 equals that of one user.
+    /// Replaces the weights of all services. A service with the weight 1000 is entitled to as much as one user.
     pub(crate) fn weigh_services(&mut self, weights: &[(Slot, ByScope<u64>)]) {
         let before = std::mem::replace(&mut self.weighted, weights.iter().map(|(slot, _)| *slot).collect());
         let new = weights.iter().map(|(slot, weights)| (*slot, Some(*weights)));
@@ -125,7 +130,8 @@ impl Roles {
         slot
     }
 
-    /// Subtracts a framework and its allocation from the entry `parent`, if that is an owner's entry.
+    /// Removes a framework from the user in the slot `parent`, and subtracts the framework's resources from that user's
+    /// allocation. Does nothing if `parent` is not a user's slot.
     pub(super) fn leave_owner(&mut self, role: &Role, parent: Slot, allocated: &Quantities) {
         if self.ranking().member(parent).owner().is_some() {
             self.clients[parent as usize].frameworks -= 1;

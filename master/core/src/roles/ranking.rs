@@ -1,7 +1,8 @@
-//! The order in which frameworks get offers. It is a tree in which the members of each entry are sorted by share.
+//! The order in which frameworks get offers. The ranking is a tree in which the children (members) of each entry are
+//! sorted by share.
 //!
-//! Among equal shares, the member that has waited longest for a launch comes first. With any fixed order, the last
-//! framework would starve where there is room for fewer tasks than there are frameworks.
+//! Among members with equal shares, the member that has waited longest for a launch comes first. With a fixed order,
+//! the last framework would starve in a cluster that can run fewer tasks than there are frameworks.
 
 use super::{members::Members, shares::ByScope, slots::Slot};
 use proto_types::{FrameworkId, Role};
@@ -12,15 +13,16 @@ pub(super) type Share = u64;
 
 pub(crate) const ROOT: Slot = 0;
 
-/// The ranking remembers this many activations. A reader that is further behind must assume that every entry was
-/// activated.
+/// The ranking remembers this many of the latest activations. A caller that has missed more activations must assume
+/// that every entry was activated.
 const ACTIVATIONS_MAX: usize = 4096;
 
 /// The kind of an entry in the ranking.
 #[derive(Debug, Clone)]
 pub(crate) enum Member {
     Root,
-    /// The frameworks of exactly this role. They compete as one member with the subroles, like Mesos's virtual leaf.
+    /// Groups the frameworks directly in this role. The group competes with the subroles as one member,
+    /// like Mesos's virtual leaf.
     FrameworksOf(Role),
     Role,
     Framework(FrameworkId),
@@ -34,11 +36,12 @@ impl Member {
     }
 }
 
-/// The part of an entry that decides its position. No two entries have the same key.
+/// The sort key of an entry. No two entries have the same key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Key {
     share: Share,
-    /// The event number of the entry's last launch, or of its addition if it has not launched anything.
+    /// The value of `Ranking::events` when the entry last launched a task. If the entry has launched nothing, this is
+    /// the value when the entry was added.
     waits_since: u64,
 }
 
@@ -52,7 +55,7 @@ impl Key {
 struct Entry {
     parent: Slot,
     member: Member,
-    /// Whether the entry is an active framework, or has one below it.
+    /// Whether the entry is a framework that wants offers, or has such a framework below it.
     active: bool,
     /// The active entries directly below, lowest share first.
     members: Members,
@@ -65,14 +68,15 @@ pub(crate) struct Ranking {
     /// The keys are stored apart from their entries, so that a binary search reads little memory.
     keys: Vec<Key>,
     vacant: Vec<Slot>,
-    /// The entries that were activated last, newest first.
+    /// The most recently activated entries, newest first.
     activated: VecDeque<Slot>,
     activations: u64,
-    /// Counts additions and launches.
+    /// A counter that increases whenever an entry is added or launches a task.
     events: u64,
 }
 
-/// The rankings for room with and without GPUs. Both have the same entries, so recorded refusals are valid for both.
+/// Two rankings: one for offers without GPUs, and one for offers with GPUs. Each entry has the same slot in both, so
+/// the sets of slots that the allocator skips are valid for both rankings.
 #[derive(Debug, Default)]
 pub(super) struct Rankings {
     pub(super) without_gpus: Ranking,
@@ -126,7 +130,7 @@ impl Ranking {
         std::iter::successors(Some(slot), |slot| (*slot != ROOT).then(|| self.entry(*slot).parent))
     }
 
-    /// Lists the active owners and frameworks below the entry of a role's frameworks.
+    /// Lists the active users and frameworks below `slot`, which must be a `Member::FrameworksOf` entry.
     pub(crate) fn owners_and_frameworks(&self, slot: Slot) -> impl Iterator<Item = Slot> {
         self.members(slot).order().iter().flat_map(|below| self.members(*below).order().iter().chain([below])).copied()
     }
@@ -135,7 +139,7 @@ impl Ranking {
         self.entry(slot).parent
     }
 
-    /// Moves the entry, and leaves it inactive.
+    /// Gives the entry a new parent. The entry is inactive afterwards.
     pub(super) fn set_parent(&mut self, slot: Slot, parent: Slot) {
         self.deactivate(slot);
         self.entry_mut(slot).parent = parent;
@@ -149,7 +153,8 @@ impl Ranking {
         self.activations
     }
 
-    /// Lists the entries of all activations after the first `seen`. It returns `None` if some are forgotten.
+    /// Lists the entries that were activated after the activation counter had the value `seen`. Returns `None` if the
+    /// ranking no longer remembers all of those activations.
     pub(crate) fn activated_since(&self, seen: u64) -> Option<impl Iterator<Item = Slot>> {
         let count = usize::try_from(self.activations - seen).ok().filter(|count| *count <= self.activated.len())?;
         Some(self.activated.range(..count).copied())
@@ -174,7 +179,8 @@ impl Ranking {
         self.vacant.push(slot);
     }
 
-    /// Activates the entry and its ancestors. An active entry is recorded again, because it may want other offers now.
+    /// Activates the entry and its ancestors. This adds the entry to `activated` even if it is already active, because
+    /// its framework may now want offers that it did not want earlier.
     pub(super) fn activate(&mut self, slot: Slot) {
         self.activated.truncate(ACTIVATIONS_MAX - 1);
         self.activated.push_front(slot);
@@ -201,7 +207,7 @@ impl Ranking {
         }
     }
 
-    /// Moves the entry and its ancestors behind the members with equal shares.
+    /// Records a launch. The entry and each of its ancestors move behind their siblings that have the same share.
     pub(super) fn note_launch(&mut self, slot: Slot) {
         if slot != ROOT {
             let waits_since = self.next_event();
@@ -230,13 +236,14 @@ impl Ranking {
         if active && key != new && self.members(parent).order().len() > 1 {
             let from = self.position(slot, key);
             let to = self.position(slot, new);
-            // If the key grows, `to` still counts the entry itself.
+            // If the entry moves towards the end of the list, `to` still counts the entry's old position,
+            // and is one too high.
             self.entry_mut(parent).members.shift(from, to - usize::from(from < to));
         }
         self.keys[slot as usize] = new;
     }
 
-    /// Returns the position among its parent's members that the entry would have with this key.
+    /// Returns the position that the entry would have among its siblings if it had this key.
     fn position(&self, slot: Slot, key: Key) -> usize {
         let members = self.members(self.parent(slot)).order();
         let key = key.number();

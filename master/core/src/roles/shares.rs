@@ -3,15 +3,16 @@
 use super::{WEIGHT_DEFAULT_MILLI, ranking::Share};
 use proto_types::{ResourceName, Scalar, resources::Quantities};
 
-/// The share of the whole cluster at weight 1. A larger value would overflow with the smallest weight. A smaller one
-/// could not tell small tasks on a large cluster apart.
+/// The value that represents the whole cluster, at weight 1. A larger value would overflow with the smallest weight.
+/// With a smaller value, one small task would not change a share in a large cluster.
 pub(crate) const WHOLE: u128 = 1_000_000_000_000;
 
-/// A pair of values, the first for room without GPUs and the second for room with GPUs. GPUs only count in the second
-/// share, so that a role that uses a cluster's few GPUs can still get CPUs elsewhere.
+/// A pair of values. The first applies when the resources to hand out have no GPUs, and the second applies
+/// when they have GPUs. Only the second share counts GPUs. So a role that uses a cluster's few GPUs can
+/// still get CPUs on other agents.
 pub(crate) type ByScope<T> = [T; 2];
 
-/// Returns the index into a [`ByScope`] for room with this many GPUs.
+/// Returns the index into a [`ByScope`] for resources that include this many GPUs.
 pub(crate) fn scope(gpus: Scalar) -> usize {
     usize::from(gpus > Scalar::ZERO)
 }

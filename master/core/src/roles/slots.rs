@@ -1,6 +1,7 @@
 //! Sets of entries of the ranking.
 
-/// The number of an entry. Numbers are small and are reused, so that a set of entries fits into a few words.
+/// The index of an entry in the ranking. Indexes are small and are reused, so a set of entries fits into a
+/// few machine words.
 pub(crate) type Slot = u32;
 
 /// A set with one bit for each entry.
@@ -37,7 +38,7 @@ impl Slots {
         self.0.clear();
     }
 
-    /// Whether each entry is in at least one of the other sets.
+    /// Whether every slot in this set is also in at least one of the three given sets.
     pub(super) fn is_covered_by(&self, [first, second, third]: [&Self; 3]) -> bool {
         let covered = |index| first.word(index) | second.word(index) | third.word(index);
         self.0.iter().enumerate().all(|(index, word)| *word == 0 || word & !covered(index) == 0)

@@ -1,4 +1,5 @@
-//! Resource accounting. The accounts of agents, frameworks and roles only change together, and only here.
+//! Tracks which resources each agent, framework and role has in use or on offer. These sums always change together, and
+//! only in this module.
 
 use crate::{
     Master, agents::volumes::borrowed_by, budgets::Booking, demands::guarantees::count_offer, effect::ServiceUse,
@@ -10,8 +11,8 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// The resources of one agent's tasks that are not in the accounts yet. Registrations and launches have many tasks, so
-/// the master updates the accounts only once for each framework and role.
+/// Collects the resources of one agent's tasks before the master charges them. A registration or a launch can have many
+/// tasks, so the master charges one sum for each framework and role.
 #[derive(Debug, Default)]
 pub(crate) struct Charges(BTreeMap<(FrameworkId, Role), Charge>);
 
@@ -43,7 +44,8 @@ impl Charges {
 impl ServiceUse {
     pub(super) fn count(&mut self, task: &TaskInfo, change: fn(&mut Quantities, &Resources)) {
         change(&mut self.all, &task.resources);
-        // Only apps count here. Users cannot set `app_id`, so they cannot put their tasks beside exclusive jobs.
+        // `on_every_agent` only counts for the tasks of apps. Users cannot set `app_id`, so a user cannot use this
+        // option to run tasks beside a job that has the whole agent.
         if task.options.on_every_agent && task.options.app_id.is_some() {
             change(&mut self.on_every_agent, &task.resources);
         }
@@ -58,7 +60,8 @@ impl Master {
         }
         if let Some(found) = self.frameworks.change(framework) {
             found.used.add(resources);
-            // A subscription only sets the owner in the framework's current roles, but a task may have an older one.
+            // A subscription records the framework's user only in the framework's current roles. This task may have a
+            // role that the framework has left, so the user is recorded here.
             if let Some(user) = found.principal.user().filter(|_| !found.info.roles.contains(role)) {
                 self.roles.set_owner(role, framework, Some(user));
             }
@@ -101,7 +104,7 @@ impl Master {
         }
     }
 
-    /// Changes the accounts of the owners for whom a service runs these tasks.
+    /// Adds or subtracts the resources of a service's tasks in the budgets and shares of the users who own those tasks.
     pub(crate) fn count_for_owners(
         &mut self,
         service: &FrameworkId,
@@ -118,7 +121,7 @@ impl Master {
         }
     }
 
-    /// Removes a task's resources from the accounts, because the task has ended or its agent is unreachable.
+    /// Releases a task's resources, because the task has ended or the task's agent is unreachable.
     pub(crate) fn discharge_task(&mut self, key: &TaskKey) {
         let Some(task) = self.frameworks.change_task(key) else { return };
         if !std::mem::replace(&mut task.charged, false) {
@@ -157,7 +160,7 @@ impl Master {
         self.discharge(&agent, &key.framework, &role, &resources);
     }
 
-    /// Records that an earmark of the framework now keeps `after` instead of `before`.
+    /// Records that an earmark of the framework now saves the resources `after` instead of `before`.
     pub(crate) fn account_kept(
         &mut self,
         agent: &AgentId,
@@ -174,8 +177,9 @@ impl Master {
         self.roles.release(role, framework, before);
     }
 
-    /// Adds a new offer's resources to the accounts. `slot` is the framework's entry in the offer's role. The
-    /// framework's view is only published when the offer is sent.
+    /// Counts a new offer's resources as offered for the agent, the framework and the role. `slot` is the
+    /// framework's entry in the ranking of the offer's role. The master publishes the framework's new view
+    /// later, when it sends the offer.
     pub(crate) fn hold(&mut self, offer: &Offer, slot: Slot) {
         self.agents.account_after(&offer.agent, |agent| {
             agent.offered.add(&offer.resources);

@@ -1,27 +1,30 @@
-//! Collections for records that are looked up many times for each offer. Their order never depends on hashes.
+//! Collections for records that the master looks up many times for each offer. Their iteration order never
+//! depends on hash values.
 
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
 use smallvec::SmallVec;
 use std::{collections::BTreeSet, hash::Hash};
 
-/// A map with lookups in constant time. Its order depends only on the insertions and removals.
+/// A map with lookups in constant time. The iteration order depends only on the sequence of insertions and removals.
 pub(crate) type Map<K, V> = IndexMap<K, V, FxBuildHasher>;
 
 /// A set with the properties of [`Map`].
 pub(crate) type Set<K> = IndexSet<K, FxBuildHasher>;
 
-/// The position of a record in a [`Table`], which saves the lookup of its key. Removing a record moves another one. An
-/// outdated handle still works, but needs the lookup.
+/// The position of a record in a [`Table`]. With a handle, a lookup need not hash the key. Removing a
+/// record moves another record, whose handle is then outdated. An outdated handle still finds the right
+/// record, but falls back to hashing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Handle(u32);
 
-/// A map with lookups in constant time that lists its records in the order of their keys.
+/// A map that has lookups in constant time, and that iterates over its records in the order of their keys.
 #[derive(Debug)]
 pub(crate) struct Table<K, V> {
     records: Map<K, Box<V>>,
     order: BTreeSet<K>,
-    /// The position of the record that was changed last. An input usually looks at the same record several times.
+    /// The position of the record that was changed last. Lookups try this position first, because the handling of one
+    /// input usually needs the same record several times.
     recent: usize,
 }
 
@@ -53,7 +56,7 @@ impl<K: Clone + Hash + Ord, V> Table<K, V> {
         Some(&*self.records[self.position_from(handle.0 as usize, key)?])
     }
 
-    /// Marks this record as the most recent one, so that its next lookups need no hashing.
+    /// Makes the next lookups try this record first, so that finding it needs no hashing.
     pub(crate) fn select(&mut self, handle: Handle) {
         self.recent = handle.0 as usize;
     }
@@ -85,7 +88,8 @@ impl<K: Clone + Hash + Ord, V> Table<K, V> {
         self.records.swap_remove(key).map(|record| *record)
     }
 
-    /// Lists all records in storage order, which needs no lookups. It starts at `position`, and wraps around.
+    /// Lists all records in storage order, which needs no lookups. The list starts at `position`, and wraps around to
+    /// the beginning.
     pub(crate) fn starting_at(&self, position: usize) -> impl Iterator<Item = (&K, &V)> {
         let (before, after) = self.records.as_slice().split_at(position % self.records.len().max(1));
         after.iter().chain(before).map(|(key, record)| (key, &**record))
@@ -96,7 +100,7 @@ impl<K: Clone + Hash + Ord, V> Table<K, V> {
     }
 }
 
-/// A list of keys. Most inputs change only one record of a kind, and one key needs no allocation.
+/// A list of keys that stores one key without a heap allocation. Most inputs change only one record of each kind.
 pub(crate) type Keys<K> = SmallVec<K, 1>;
 
 /// The keys of the records that were changed or removed since they were last published.

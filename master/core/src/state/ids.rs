@@ -11,7 +11,8 @@ pub(crate) struct IdGenerator {
     offers: Counter,
 }
 
-/// Counts the ids of one kind. It keeps the last one as text, because most new ids differ from it in one digit.
+/// Generates the ids of one kind. The counter stores the last id as text, because the next id usually differs from it
+/// in only the last digit.
 #[derive(Debug)]
 struct Counter {
     count: u64,
@@ -65,8 +66,8 @@ impl IdGenerator {
         self.offers.count
     }
 
-    /// Whether an agent's id has this epoch, although this master has not issued it. Another master must then have led
-    /// in the same epoch.
+    /// Whether the agent's id has this master's epoch, although this master has not issued the id. If so, another
+    /// master must have led in the same epoch.
     pub(crate) fn has_not_issued(&self, id: &AgentId) -> bool {
         let number = id.as_str().rsplit_once('-').and_then(|(_, number)| number.parse::<u64>().ok());
         epoch_of(id.as_str()) == Some(self.epoch) && number.is_some_and(|number| number > self.agents.count)

@@ -1,5 +1,5 @@
-//! The invariants of a master's state, as named functions. The simulator and the unit tests check them. A running
-//! master does not.
+//! The invariants of a master's state, as named functions. The simulator and the unit tests check the invariants. A
+//! master in production does not check them.
 
 use crate::{
     Master,
@@ -44,8 +44,8 @@ const CHECKS: [(&str, Check); 18] = [
 ];
 
 impl Master {
-    /// Returns the invariants that do not hold. It reads the whole state, which is too slow to do after every event of
-    /// a large cluster.
+    /// Returns the invariants that do not hold. This function reads the whole state, which is too slow to do after
+    /// every event in a large cluster.
     #[must_use]
     pub fn check(&self) -> Vec<Violation> {
         let mut violations = Vec::new();
@@ -140,7 +140,8 @@ fn agents_offer_what_their_offers_hold(master: &Master, details: &mut Vec<String
 
 fn no_resource_is_promised_twice(master: &Master, details: &mut Vec<String>) {
     for (id, agent) in master.agents.iter() {
-        // An agent that has returned with fewer resources may use more than it has. It must then have no offers.
+        // An agent that has registered again with fewer resources may have tasks that use more than the agent has. Such
+        // an agent must have no offers.
         let free_of_tasks = agent.unused();
         if !free_of_tasks.minus(&agent.offered).contains(&agent.kept) {
             details.push(format!("agent {id}: keeps {}, which are used or offered", agent.kept));
@@ -203,7 +204,7 @@ fn roles_have_what_their_frameworks_have(master: &Master, details: &mut Vec<Stri
                 allocated.add(&task.resources());
             }
         }
-        // The executors and tasks of a removed framework use their resources until they end.
+        // The executors and tasks of a removed framework still count as using resources until they end.
         for (_, agent) in master.agents.iter() {
             let own = agent.executors.values().filter(|held| held.role.is_within(role));
             for executor in own {
@@ -351,7 +352,8 @@ fn agents_and_frameworks_have_the_same_filters(master: &Master, details: &mut Ve
     }
 }
 
-/// A gone agent has no link and runs nothing. A drained agent that is connected runs nothing.
+/// Checks that a gone agent has no link and no running tasks. Also checks that a drained agent has no running tasks, if
+/// the agent is connected.
 fn agents_out_of_use_have_nothing_left(master: &Master, details: &mut Vec<String>) {
     for (id, agent) in master.agents.iter() {
         let gone = agent.state == AgentState::Gone;

@@ -9,15 +9,15 @@ pub(crate) enum Timer {
     Filter(AgentId, FrameworkId, Role),
     /// The master pings an agent, or marks it as unreachable if it has missed too many pings.
     Ping(AgentId),
-    /// The master marks an agent without a link as unreachable.
+    /// The master marks a disconnected agent as unreachable.
     Missing(AgentId),
     /// The master marks an unreachable agent as gone.
     GoneTimeout(AgentId),
-    /// The master kills the remaining tasks of a draining agent hard.
+    /// The master kills the remaining tasks of a draining agent without a grace period.
     DrainDeadline(AgentId),
     /// The master removes a framework whose scheduler has not returned.
     Failover(FrameworkId),
-    /// The master stores the rest of a framework's failover timeout.
+    /// The master stores how much of a framework's failover timeout remains.
     FailoverCheckpoint(FrameworkId),
     /// The master sends a heartbeat to a scheduler.
     Heartbeat(FrameworkId),
@@ -37,8 +37,8 @@ impl TimerKey {
 
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
-    /// The latest timer comes first, because most new timers are the latest, and the tree searches each node from its
-    /// start.
+    /// The timers, sorted so that the latest deadline comes first. This order makes insertion fast, because a new timer
+    /// usually has the latest deadline, and a `BTreeMap` searches each node from its start.
     due: BTreeMap<Reverse<TimerKey>, Timer>,
     set: u64,
 }

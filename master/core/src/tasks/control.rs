@@ -1,4 +1,5 @@
-//! Passes a scheduler's messages and controls on to agents, and records the new time limits of tasks.
+//! Forwards a scheduler's executor messages and `TaskControl` calls to agents. If a call changes a task's time limit,
+//! the master records the new limit.
 
 use crate::Master;
 use proto_types::{
@@ -52,7 +53,7 @@ impl Master {
         Reply::Sent(true)
     }
 
-    /// Records a task's new time limit, if its executor will obey this control.
+    /// Records the time limit in `control` as the task's new limit, unless the task's executor will ignore `control`.
     fn record_time_limit(&mut self, id: &FrameworkId, agent: &AgentId, control: TaskControl) {
         let key = TaskKey { framework: id.clone(), task: control.task };
         let Some(task) = self.frameworks.task(&key) else { return };

@@ -36,7 +36,8 @@ impl Master {
         Some(&self.agents.get(agent)?.executors.get(&(id.clone(), executor.clone()))?.info)
     }
 
-    /// Charges the executor that a launch starts, and discharges the idle executor that it replaces.
+    /// Charges the resources of the executor that a launch starts. If the new executor replaces an idle executor with
+    /// the same id, this releases the idle executor's resources.
     pub(crate) fn add_executor(&mut self, agent: &AgentId, id: &FrameworkId, role: &Role, info: ExecutorInfo) {
         let key = (id.clone(), info.id.clone());
         let resources = info.resources.clone();
@@ -66,7 +67,8 @@ impl Master {
         Ok(self.forward_message(id, agent, ToAgent::ShutdownExecutor(id.clone(), executor), None))
     }
 
-    /// Whether the master sent a task for this executor on which the agent has not reported yet.
+    /// Whether the master has sent the agent a task for this executor, and has not yet received an update
+    /// for that task.
     pub(crate) fn has_unreported_launch(
         &self,
         agent: &AgentId,
@@ -78,8 +80,8 @@ impl Master {
             .is_some_and(|agent| agent.unreported_launches.contains_key(&(framework.clone(), executor.clone())))
     }
 
-    /// Updates the agent's launches under way after a task has changed. `leaves` says that the task is about to be
-    /// removed.
+    /// Updates `Agent::unreported_launches` after a task has changed. `leaves` is true if the master is
+    /// about to remove the task.
     pub(crate) fn track_launch(&mut self, key: &TaskKey, leaves: bool) {
         let Some(task) = self.frameworks.task(key).filter(|task| !task.executor.is_built_in()) else { return };
         let Some(agent) = self.agents.change_unseen(&task.agent) else { return };
@@ -94,8 +96,9 @@ impl Master {
         }
     }
 
-    /// Gives `executor` the resources of the running executor with its id, if their amounts and ports are equal. An
-    /// offer does not tell the scheduler which reservations the running executor uses.
+    /// Looks for a running executor that has the same id as `executor`. If both have the same amounts and ports, this
+    /// copies the running executor's resources into `executor`. The scheduler cannot name those resources exactly,
+    /// because an offer does not say which reservations the running executor uses.
     pub(crate) fn match_running_executor(&self, agent: &AgentId, id: &FrameworkId, executor: &mut ExecutorInfo) {
         let Some(held) = self.running_executor(agent, id, &executor.id).map(|info| &info.resources) else { return };
         if (held.quantities(), held.ports()) == (executor.resources.quantities(), executor.resources.ports()) {
@@ -103,9 +106,10 @@ impl Master {
         }
     }
 
-    /// Checks a launch's custom executor. If the executor must be started, this returns the resources that it needs
-    /// beyond those of an idle executor that it replaces. `planned` is the executor with the same id from an earlier
-    /// launch of this Accept on the agent.
+    /// Checks a launch's custom executor. If the agent must start the executor, this returns the resources
+    /// that the executor needs. If the executor replaces an idle executor, the idle executor's resources
+    /// are subtracted from that result. `planned` is an executor with the same id that an earlier launch in
+    /// this Accept starts on the same agent.
     pub(crate) fn needs_executor(
         &self,
         agent: &AgentId,

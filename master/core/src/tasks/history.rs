@@ -19,8 +19,8 @@ pub(crate) struct History {
     reported: Reported,
 }
 
-/// The tasks that ended before this term, as their agents report them. No decision may depend on them, because another
-/// task with the same id may run by now.
+/// The tasks that ended before this term, as their agents report them. The master only shows these tasks, and must base
+/// no decision on them, because another task with the same id may be running by now.
 #[derive(Debug, Default)]
 struct Reported {
     order: VecDeque<TaskKey>,
@@ -33,7 +33,7 @@ impl History {
         self.tasks.insert(framework, tasks);
     }
 
-    /// Forgets the oldest framework if there are more than `max`.
+    /// Forgets the oldest removed framework if the history has more than `max` frameworks.
     pub(crate) fn trim(&mut self, max: usize) -> Option<(FrameworkId, BTreeMap<TaskId, Arc<TaskView>>)> {
         if self.order.len() <= max {
             return None;
@@ -61,7 +61,7 @@ impl History {
         self.reported.order.push_back(key);
     }
 
-    /// Forgets the oldest reported task if there are more than `max`.
+    /// Forgets the oldest reported task if the history has more than `max` reported tasks.
     fn trim_reported(&mut self, max: usize) -> Option<TaskKey> {
         if self.reported.order.len() <= max {
             return None;
@@ -84,7 +84,8 @@ impl Master {
         completed.or_else(|| self.history.task(key))
     }
 
-    /// Computes how many ended tasks each agent should report, so that the sum is about `reported_tasks_max`.
+    /// Computes how many ended tasks each agent should report, so that all agents together report about
+    /// `reported_tasks_max` tasks.
     pub(crate) fn past_tasks_wanted(&self) -> u32 {
         let agents = self.agents.iter().len().max(1);
         u32::try_from(self.config.reported_tasks_max / agents).unwrap_or(u32::MAX).max(1)

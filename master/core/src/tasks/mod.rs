@@ -19,12 +19,13 @@ use proto_types::{
 };
 use std::{collections::VecDeque, sync::Arc};
 
-/// The master numbers its own updates of a task with this many bits in each term. With fewer bits, the numbers could
-/// reach those of the next term. With more, too few terms would fit.
+/// The number of bits that a master has in each term for numbering the updates that it creates for one task. With fewer
+/// bits, one term's numbers could reach those of the next term. With more bits, too few bits would remain for the term.
 const TERM_BITS: u32 = 20;
 
-/// Earlier versions used the milliseconds since 1970 as sequence numbers, which stay below this value until 2039. New
-/// numbers must be higher, because schedulers treat lower ones as old.
+/// Earlier versions used the milliseconds since 1970 as sequence numbers, and such numbers stay below this
+/// value until 2039. New sequence numbers must be higher than this value, because a scheduler treats an
+/// update with a lower number as old.
 const LEGACY_SEQUENCE_MAX: u64 = 1 << 41;
 
 #[derive(Debug)]
@@ -34,11 +35,12 @@ pub(crate) struct Task {
     pub(crate) executor: ExecutorId,
     pub(crate) role: Role,
     pub(crate) principal: Principal,
-    /// When the task was launched. A later leader does not know that, and uses the time of the latest update.
+    /// When the task was launched. A leader that did not launch the task uses the time of the task's latest
+    /// update instead.
     pub(crate) started: proto_types::time::Wall,
     pub(crate) latest: TaskStatus,
-    /// The updates that the scheduler has not acknowledged, in order. The first `sent` of them were sent in this
-    /// session.
+    /// The updates that the scheduler has not acknowledged, in order. The field `sent` says how many of them the master
+    /// has sent in the current session.
     pub(crate) tail: VecDeque<TaskStatus>,
     pub(crate) sent: usize,
     /// The highest of the agent's sequence numbers that the scheduler has acknowledged.
@@ -47,15 +49,17 @@ pub(crate) struct Task {
     pub(crate) received: u64,
     /// The sequence number of the latest update that this master has made itself.
     pub(crate) master_sequence: u64,
-    /// The highest number of a control that this master has forwarded.
+    /// The highest number of any `TaskControl` that this master has forwarded for the task.
     pub(crate) control_number: Option<u32>,
-    /// Whether the task's resources are in the accounts.
+    /// Whether the task's resources are currently counted as used by its agent, framework and role.
     pub(crate) charged: bool,
     /// Whether the task is counted in the `lost_tasks` of its agent and its framework.
     pub(crate) lost: bool,
-    /// Whether the task is a successor that still waits for its turn.
+    /// Whether the task is a successor that has not started. A successor waits on its agent for the resources of the
+    /// task before it.
     pub(crate) waits: bool,
-    /// The successors that get the task's resources, in order. Some may have ended already.
+    /// The tasks that will take over this task's resources one after another. Some of the listed tasks may
+    /// have ended already.
     pub(crate) successors: VecDeque<TaskId>,
 }
 
@@ -79,7 +83,7 @@ impl Task {
         self.info.as_ref().filter(|info| info.options.keep_place.is_some()).cloned()
     }
 
-    /// How long the master keeps the task's room for a replacement after the task ends.
+    /// How long the master saves the task's resources for a replacement after the task ends.
     pub(crate) fn keep_place(&self) -> Option<std::time::Duration> {
         self.info.as_ref()?.options.keep_place
     }
@@ -100,13 +104,15 @@ impl Task {
     }
 
     pub(crate) fn next_master_sequence(&mut self, epoch: Epoch) -> u64 {
-        // The epoch makes the numbers rise across terms, without storage and without relying on clocks.
+        // The numbers include the epoch. So they rise from one term to the next, although the master stores no counter
+        // and reads no clock.
         self.master_sequence =
             (self.master_sequence + 1).max(MASTER_SEQUENCES | (LEGACY_SEQUENCE_MAX + (epoch.0 << TERM_BITS)));
         self.master_sequence
     }
 
-    /// Adds an update. Terminal states are final, so a later update waits for its acknowledgement but changes nothing.
+    /// Queues a status update for the scheduler. Once the task is in a terminal state, a later update is still queued
+    /// until it is acknowledged, but does not change the task's state.
     pub(crate) fn push(&mut self, status: TaskStatus) {
         if status.source != Source::Master {
             self.received = self.received.max(status.sequence);
@@ -117,14 +123,16 @@ impl Task {
         self.tail.push_back(status);
     }
 
-    /// Drops the acknowledged updates, and returns how many of them were sent in this session.
+    /// Drops the updates that the acknowledgement of `sequence` covers. Returns how many of the dropped updates the
+    /// master had sent in the current session.
     pub(crate) fn acknowledge(&mut self, sequence: u64) -> usize {
         let is_from_master = sequence >= MASTER_SEQUENCES;
         if !is_from_master {
             self.acknowledged = self.acknowledged.max(sequence);
         }
-        // The agent and the master number their updates separately, each in rising order. So the search stops at the
-        // first higher number of the same source, and the other source's updates stay.
+        // The agent and the master number their updates separately, each in rising order. So an acknowledgement only
+        // covers updates from one of these two sources. The search stops at the first higher number from that source,
+        // and updates from the other source stay in the queue.
         let own = |status: &TaskStatus| (status.sequence >= MASTER_SEQUENCES) == is_from_master;
         let end = self.tail.iter().take_while(|status| !own(status) || status.sequence <= sequence).count();
         let freed = self.tail.iter().take(end.min(self.sent)).filter(|status| own(status)).count();

@@ -1,5 +1,5 @@
-//! Orphans are tasks that an agent still runs, although their framework was removed or the master considers them ended.
-//! Their resources and volumes are not offered until they end.
+//! Handles orphans. An orphan is a task that an agent still runs, although the task's framework was removed or the
+//! master considers the task ended. The master does not offer an orphan's resources and volumes until the orphan ends.
 
 use crate::{Master, agents::volumes::borrowed_by};
 use proto_types::{
@@ -16,8 +16,9 @@ pub(crate) struct Orphan {
 }
 
 impl Master {
-    /// Acknowledges a reported task that no framework waits for, and kills it if it still runs. Either the task's end
-    /// was already acknowledged, or a newer task with the same id is on another agent.
+    /// Handles a reported task that no framework expects. The master acknowledges the task's updates, and kills the
+    /// task if it still runs. This happens if the scheduler has already acknowledged the task's end, or if a newer task
+    /// with the same id is on another agent.
     pub(crate) fn kill_orphan(&mut self, id: &AgentId, held: &AgentTask) {
         let AgentTask { key, latest, .. } = held;
         self.acknowledge_to_agent(id, vec![(key.clone(), latest.sequence)]);
@@ -36,7 +37,7 @@ impl Master {
         );
     }
 
-    /// Adds an orphan's resources to the accounts, if it still runs.
+    /// Counts an orphan's resources as used, if the orphan still runs.
     pub(crate) fn charge_orphan(&mut self, id: &AgentId, held: &AgentTask) {
         let Some(agent) = self.agents.change(id).filter(|agent| !agent.orphans.contains_key(&held.key)) else { return };
         if held.latest.state.is_terminal() {
@@ -65,7 +66,8 @@ impl Master {
         self.discharge(id, framework, &orphan.role, &orphan.resources);
     }
 
-    /// Releases all orphans of an agent, because the agent is lost or is about to report its tasks again.
+    /// Releases the resources of all orphans on an agent, because the agent is lost or is about to report
+    /// its tasks again.
     pub(crate) fn release_orphans(&mut self, id: &AgentId) {
         let orphans = self.agents.change(id).map(|agent| std::mem::take(&mut agent.orphans));
         for (key, orphan) in orphans.into_iter().flatten() {

@@ -1,4 +1,5 @@
-//! Answers reconciliation requests. It follows Mesos's table for explicit reconciliation, but always answers.
+//! Answers reconciliation requests. The answers follow Mesos's table for explicit reconciliation, except that the
+//! master also answers in the cases where Mesos stays silent.
 
 use crate::{Master, effect::AgentState};
 use proto_types::{
@@ -11,7 +12,7 @@ use proto_types::{
 use std::{ops::Bound, time::Duration};
 
 /// How long a scheduler should wait before it asks again about a task that may be on an absent agent. Most agents
-/// return within seconds of a failover, and the rest take minutes, so a shorter wait would not help.
+/// return within seconds of a failover, and the remaining agents take minutes, so a shorter wait would not help.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 impl Master {
@@ -75,9 +76,10 @@ impl Master {
         status
     }
 
-    /// Turns a task's latest update into an answer, which needs no acknowledgement.
+    /// Turns a task's latest update into a reconciliation answer. The scheduler need not acknowledge such an answer.
     fn reconciled(&self, latest: &TaskStatus) -> TaskStatus {
-        // An ended task keeps its reason, because the framework may first learn of the end from this answer.
+        // The answer for an ended task keeps the original reason, because this answer may be the first time that the
+        // framework hears of the task's end.
         let reason = latest.reason.filter(|_| latest.state.is_terminal()).unwrap_or(Reason::Reconciliation);
         TaskStatus { sequence: 0, reason: Some(reason), source: Source::Master, ..latest.clone() }
     }

@@ -1,10 +1,12 @@
-//! Lets tasks with equal resources share one list of resources. That list takes a sixth of a task's memory.
+//! Saves memory by letting tasks with equal resources share one `Resources` value. An unshared value takes a sixth of a
+//! task's memory.
 
 use crate::state::collections::Set;
 use proto_types::{Resources, TaskInfo};
 use std::sync::Arc;
 
-/// The table is cleared at this size. Otherwise it would grow without limit, because tasks with ports all differ.
+/// The master clears the table when it reaches this size. The table would otherwise grow without limit, because tasks
+/// with different ports have different resources.
 const KNOWN_MAX: usize = 1024;
 
 #[derive(Debug, Default)]

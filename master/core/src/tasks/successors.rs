@@ -1,5 +1,6 @@
-//! Chains of successors. The resources of a chain are charged to one of its tasks at a time, and are never free in
-//! between.
+//! Handles chains of successors. A successor is a task that waits on its agent, and takes over the resources of the
+//! task before it. The master charges a chain's resources to one task of the chain at a time, and never frees the
+//! resources between two tasks.
 
 use crate::{
     Master,
@@ -10,12 +11,13 @@ use crate::{
 use proto_types::{FrameworkId, Rejection, RejectionKind, TaskId, TaskInfo, TaskKey, task::Launch};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// The accepted tasks of one launch that may have successors.
+/// The accepted tasks of one launch that a later task may name in `successor_of`.
 #[derive(Debug, Default)]
 pub(crate) struct ChainHeads(Option<BTreeMap<TaskId, Arc<TaskInfo>>>);
 
 impl ChainHeads {
-    /// Creates a table that only tracks tasks if the launch has successors and is allowed to have them.
+    /// Creates an empty table for the launch. The table only records tasks if the launch contains successors, and is
+    /// neither a task group nor for a custom executor.
     pub(crate) fn of(launch: &Launch) -> Self {
         let may_have = !launch.group && launch.executor.is_none();
         let has = || launch.tasks.iter().any(|task| task.successor_of().is_some());
@@ -48,7 +50,8 @@ impl ChainHeads {
 }
 
 impl Master {
-    /// Puts a successor at the end of its chain. The first task was launched just before it.
+    /// Appends a successor to its chain. The chain's first task is already in the table, because it comes earlier in
+    /// the same launch.
     pub(crate) fn append_to_chain(&mut self, framework: &FrameworkId, successor: &TaskInfo) {
         let Some(first) = successor.successor_of().and_then(|first| TaskId::new(first).ok()) else { return };
         if let Some(first) = self.frameworks.change_task(&TaskKey { framework: framework.clone(), task: first }) {
@@ -56,7 +59,7 @@ impl Master {
         }
     }
 
-    /// Passes an ended task's resources to its next successor, and returns that successor.
+    /// Passes an ended task's resources to the next waiting task in its chain, and returns the key of that task.
     pub(crate) fn pass_to_successor(&mut self, key: &TaskKey) -> Option<TaskKey> {
         let task = self.frameworks.change_task(key)?;
         let mut successors = std::mem::take(&mut task.successors);
@@ -83,8 +86,8 @@ impl Master {
 }
 
 impl Task {
-    /// Whether this task still waits for the resources of `before`. The resources are compared, because a scheduler may
-    /// have given the id of a dropped successor to another task.
+    /// Whether this task still waits for the resources of the task `before`. This compares the resources of both tasks,
+    /// because the scheduler may have reused the id of a dropped successor for an unrelated task.
     fn can_succeed(&self, before: &Self) -> bool {
         let same_place = self.agent == before.agent && self.role == before.role;
         self.waits && !self.state().is_terminal() && same_place && self.resources() == before.resources()

@@ -1,9 +1,10 @@
-//! Finished tasks are only kept to be shown, so the master drops their scripts and other large parts.
+//! Shrinks the records of finished tasks. The master keeps a finished task only to show it to users, so it drops the
+//! task's script and other large parts.
 
 use proto_types::{TaskInfo, TaskOptions, TaskStatus, weight::Weigh};
 use std::sync::Arc;
 
-/// The maximum size of each kept part, in bytes.
+/// The maximum size of each text, list or data field that a finished task keeps, in bytes.
 const PART_MAX: usize = 4096;
 
 pub(crate) fn description(info: &mut Arc<TaskInfo>) {
@@ -11,7 +12,7 @@ pub(crate) fn description(info: &mut Arc<TaskInfo>) {
         return;
     }
     let TaskInfo { command, labels, options, data, .. } = Arc::make_mut(info);
-    // Task lists never show the environment, so it can go completely.
+    // The environment is dropped completely, because task lists never show it.
     command.environment.clear();
     shorten(&mut command.value);
     for value in labels.values_mut() {
@@ -47,7 +48,7 @@ fn shorten(text: &mut String) {
     }
 }
 
-/// Keeps the items that start within the limit.
+/// Keeps each item if the items before it total less than `PART_MAX` bytes.
 fn keep_first<T>(items: &mut Vec<T>, bytes: impl Fn(&T) -> usize) {
     let mut total = 0;
     items.retain(|item| {

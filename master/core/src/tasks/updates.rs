@@ -15,10 +15,12 @@ use std::{
     sync::Arc,
 };
 
-/// Updates carry no output while this many are unacknowledged. So at most 64 MiB of output waits for a slow scheduler.
+/// The master omits task output from updates while a scheduler has this many unacknowledged updates. So at most 64 MiB
+/// of output waits for a slow scheduler.
 const IN_FLIGHT_WITH_OUTPUT_MAX: u32 = 4096;
 
-/// The outputs by task and sequence number. They are sent at once or dropped, so the master never stores them.
+/// The stdout and stderr that arrived with status updates, by task and sequence number. The master either forwards an
+/// output at once or drops it, and never stores it.
 type Outputs = BTreeMap<(TaskId, u64), TaskOutput>;
 
 impl Master {
@@ -42,8 +44,8 @@ impl Master {
                 continue;
             }
             if !task.is_new(status.sequence) {
-                // The agent resends unacknowledged updates. If the scheduler has acknowledged this one, the
-                // acknowledgement was lost.
+                // The agent resends updates until it gets an acknowledgement. If the scheduler has already acknowledged
+                // this update, the acknowledgement did not reach the agent, so the master sends it again.
                 if status.sequence <= task.acknowledged {
                     to_acknowledge.push((key, task.acknowledged));
                 }
@@ -51,7 +53,8 @@ impl Master {
             }
             let output = status.take_output().map(|output| ((key.task.clone(), status.sequence), output));
             frameworks.entry(key.framework.clone()).or_default().extend(output);
-            // An agent of 0.3, or one that has restarted, does not report that a task was reclaimed.
+            // The master marks the update itself, because an agent does not report that a task was reclaimed if the
+            // agent has version 0.3 or has restarted.
             if self.planner.is_reclaimed(&key) {
                 status.mark_reclaimed();
             }
@@ -91,7 +94,8 @@ impl Master {
         }
     }
 
-    /// Queues an update that the master has made itself. Like any other update, it is resent until it is acknowledged.
+    /// Queues an update that the master has made itself. The master resends this update until the scheduler
+    /// acknowledges it, like any other update.
     pub(crate) fn queue_master_update(&mut self, key: &TaskKey, mut status: TaskStatus) {
         let Some(task) = self.frameworks.change_task(key) else { return };
         status.source = Source::Master;
@@ -104,8 +108,8 @@ impl Master {
         self.sync_accounts(key);
     }
 
-    /// Updates the accounts to match the task's state. If the framework was removed, this also acknowledges the task's
-    /// updates.
+    /// Charges or releases the task's resources to match the task's state. If the task's framework was removed, this
+    /// also acknowledges the task's updates.
     pub(crate) fn sync_accounts(&mut self, key: &TaskKey) {
         let Some(task) = self.frameworks.task(key) else { return };
         let active = task.is_active();
@@ -141,8 +145,8 @@ impl Master {
         }
     }
 
-    /// Adds the task to the counts of unreachable tasks, or removes it. Such a task uses no resources, but has not
-    /// ended.
+    /// Adds the task to the `lost_tasks` counters of its agent and framework, or subtracts it if `lost` is false. These
+    /// counters are for unreachable tasks, which hold no resources but have not ended.
     fn count_lost(&mut self, key: &TaskKey, lost: bool) {
         if self.frameworks.task(key).is_none_or(|task| task.lost == lost) {
             return;
@@ -196,7 +200,8 @@ impl Master {
         let mut by_link: BTreeMap<LinkId, Vec<(TaskKey, u64)>> = BTreeMap::new();
         for (task_id, sequence) in acknowledgements {
             let key = TaskKey { framework: id.clone(), task: task_id };
-            // A scheduler may repeat an acknowledgement after the task has been completed.
+            // The task may be missing, because a scheduler can repeat an acknowledgement after the master has moved the
+            // task to the completed tasks.
             let Some(task) = self.frameworks.change_task(&key) else { continue };
             let freed = u32::try_from(task.acknowledge(sequence)).unwrap_or(u32::MAX);
             let agent = task.agent.clone();
@@ -224,19 +229,22 @@ impl Master {
             return;
         }
         if let Some(link) = self.agents.get(agent).and_then(|agent| agent.link) {
-            // The agent forgets acknowledged updates, so the removal of their framework must be stored first.
+            // The acknowledgement waits until the last removal of a framework is stored, because the agent forgets an
+            // update once it is acknowledged.
             self.out.send_agent(self.last_removal, link, ToAgent::Acknowledge(acknowledgements));
         }
     }
 
-    /// Acknowledges all updates of a task whose framework was removed, because no scheduler will.
+    /// Acknowledges all updates of a task whose framework was removed, because no scheduler is left to
+    /// acknowledge them.
     pub(crate) fn acknowledge_all(&mut self, key: &TaskKey) {
         let Some(task) = self.frameworks.change_task(key) else { return };
         let agent = task.agent.clone();
         let received = task.received;
         task.acknowledge(received);
         task.acknowledge(u64::MAX);
-        // An unreachable task need not be kept. If its agent returns, the master tells it to shut the framework down.
+        // The master can also forget an unreachable task. If the task's agent returns, the master tells the agent to
+        // shut the framework down.
         let done = task.is_done() || task.state() == TaskState::Unreachable;
         if received > 0 {
             self.acknowledge_to_agent(&agent, vec![(key.clone(), received)]);
@@ -248,7 +256,8 @@ impl Master {
         }
     }
 
-    /// Moves a task to its framework's completed tasks, once its end is acknowledged.
+    /// Moves a task to its framework's list of completed tasks. Call this once the task's terminal update
+    /// is acknowledged.
     fn complete(&mut self, key: &TaskKey) {
         let Some(framework) = self.frameworks.change_unseen(&key.framework) else {
             debug_assert!(false, "the callers have just found the task in its framework");
@@ -291,7 +300,8 @@ impl Master {
     }
 }
 
-/// Takes the next updates that the framework has credit for.
+/// Takes the next batch of updates to send. The batch stops when the scheduler would have as many unacknowledged
+/// updates as its credit allows.
 fn next_batch(framework: &mut Framework, outputs: &Outputs, agents: &mut BTreeSet<AgentId>) -> Vec<TaskStatus> {
     let mut batch = Vec::new();
     let mut weight = 0;

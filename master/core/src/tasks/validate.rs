@@ -12,7 +12,7 @@ use proto_types::{
     unix_id::UnixId,
 };
 
-/// Finds mistakes in a task's description that the types do not exclude.
+/// Finds mistakes in a task's description that the Rust types do not rule out.
 pub(crate) fn validate_task(at: FieldPath<'_>, task: &TaskInfo) -> Result<(), Rejection> {
     let invalid = |field: &str, message: String| Err(reject(RejectionKind::Invalid, format!("{at}.{field}"), message));
     if task.resources.is_empty() {
@@ -52,8 +52,8 @@ pub(crate) fn validate_task(at: FieldPath<'_>, task: &TaskInfo) -> Result<(), Re
 }
 
 impl Master {
-    /// Checks that the agent can read the task. Agents of earlier versions skip a launch that they cannot read, and
-    /// never report its tasks.
+    /// Checks that the agent's version understands every feature of the task. An older agent skips a launch that it
+    /// cannot read, and never reports on the tasks of that launch.
     pub(crate) fn check_readable(
         &self,
         agent: &AgentId,
@@ -68,8 +68,8 @@ impl Master {
         Err(reject(RejectionKind::Invalid, at.to_string(), message))
     }
 
-    /// Rejects a task with an owner's Unix id on an agent of 0.3. That agent would look the id up in the task's image,
-    /// which could give the task any rights.
+    /// Rejects a task that should run under its owner's Unix id if the agent has version 0.3. Such an agent would look
+    /// the id up as a user name in the task's image, so the image could give the task any rights.
     pub(crate) fn check_unix_id(
         &self,
         id: &AgentId,
