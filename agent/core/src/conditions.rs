@@ -7,23 +7,25 @@ use proto_types::{
 };
 use std::{collections::VecDeque, time::Duration};
 
-/// The agent takes work again this long after a failed launch. Only another launch can show that the fault has passed.
+/// After a fault of the machine has made a launch fail, the agent waits this long before it takes work again. The agent
+/// has to try, because only another launch can show that the fault has passed.
 const RETRY_LAUNCH_AFTER: Duration = Duration::from_secs(15);
 
-/// The time between two lookups of an unknown user.
+/// The time between two attempts to look up a Unix user that the machine did not know.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How long the agent remembers an unknown user or an oversized image after the last failed launch. The condition has
-/// to expire, because no task may ever need that user or image again.
+/// How long the agent keeps reporting an unknown user or an oversized image, counted from the last launch that failed
+/// for this reason. Such a condition needs an expiry, because there may never be another task with that user or image.
 const LASTING_FAULT_RETENTION: Duration = Duration::from_secs(600);
 
-/// The maximum number of faults from launches. The same limit applies to [`Conditions::large_images`].
+/// The maximum number of faults from failed launches that the agent remembers. The same limit applies to
+/// [`Conditions::large_images`].
 const SUBJECTS_MAX: usize = 16;
 
 #[derive(Debug, Default)]
 pub(crate) struct Conditions {
     checked: Vec<AgentCondition>,
-    /// Why the journal cannot be written.
+    /// The condition that says why the journal cannot be written. It is `None` while the journal works.
     pub(crate) unwritable: Option<AgentCondition>,
     launch_faults: Vec<LaunchFault>,
     /// The images that have failed once for lack of disk space, the newest first.
@@ -34,7 +36,7 @@ pub(crate) struct Conditions {
 struct LaunchFault {
     condition: AgentCondition,
     until: Monotonic,
-    /// When to look the user up again. It is only set for an unknown user.
+    /// When the agent next looks up the Unix user. This is only set if the fault is an unknown user.
     next_lookup: Option<Monotonic>,
 }
 
@@ -59,7 +61,8 @@ impl Conditions {
         has(&self.checked, ConditionKind::DiskFull)
     }
 
-    /// Records the fault of a launch, and returns the resulting condition.
+    /// Records a fault that a failed launch has revealed, and returns the condition that the agent reports for the
+    /// fault.
     fn add(&mut self, mut condition: AgentCondition, now: Monotonic) -> AgentCondition {
         if condition.kind == ConditionKind::NoRoomForImage && self.is_too_large(&condition) {
             condition.kind = ConditionKind::ImageTooLarge;
@@ -85,8 +88,9 @@ impl Conditions {
         condition
     }
 
-    /// Whether an image counts as too large. It does if it fails again after its first condition has expired, because
-    /// the agent has tried to free disk space in the meantime.
+    /// Whether an image counts as too large for this machine. That is the case if the image fails for lack of disk
+    /// space a second time, after the condition from the first failure has expired. By then, the agent has already
+    /// tried to free disk space.
     fn is_too_large(&mut self, fault: &AgentCondition) -> bool {
         let launch_conditions = self.launch_faults.iter().map(|recorded| &recorded.condition);
         let mut of_image = launch_conditions.filter(|condition| condition.subject == fault.subject);
@@ -113,8 +117,9 @@ impl Agent {
         self.change_conditions(|conditions| conditions.unwritable = unwritable);
     }
 
-    /// Turns the machine fault in an update into a condition, before the master gets that update. Only the built-in
-    /// executor is trusted, because a custom executor could use a false fault to keep other work off the agent.
+    /// If a status update blames the machine for a task's failure, records that fault as a condition of the agent. This
+    /// happens before the master gets the update. The agent only trusts the built-in executor, because a custom
+    /// executor could report a false fault to keep other work off the agent.
     pub(crate) fn note_machine_fault(&mut self, executor: &ExecutorId, status: &mut TaskStatus) {
         let Some(fault) = status.machine_fault() else { return };
         let now = self.now.monotonic;
@@ -123,7 +128,8 @@ impl Agent {
         status.set_machine_fault(fault.as_ref());
     }
 
-    /// Records that an executor cannot start. Returns the condition to put into the updates of its waiting tasks.
+    /// Records that an executor cannot start. Returns the condition that the caller puts into the status updates of the
+    /// tasks that wait for this executor.
     pub(crate) fn note_executor_fault(&mut self, why: &str, unknown_user: Option<&str>) -> Option<AgentCondition> {
         let kind = if unknown_user.is_some() { ConditionKind::UnknownUser } else { ConditionKind::CannotLaunch };
         let subject = unknown_user.unwrap_or_default();
@@ -151,14 +157,15 @@ impl Agent {
             let is_repaired = |fault: &LaunchFault| fault.next_lookup.is_some() && fault.condition.subject == name;
             self.change_conditions(|conditions| conditions.launch_faults.retain(|fault| !is_repaired(fault)));
         }
-        // Only answer on a link that has asked. A new link may lead to a master of 0.4, which cannot read the answer.
+        // Only answer if the master on the current connection has asked about a user. After a reconnect, the master may
+        // be of release 0.4, which cannot read the answer.
         if for_master && self.link.as_ref().is_some_and(|link| link.asks_for_users) {
             self.send_to_master(None, FromAgent::UserLookedUp { name, is_known });
         }
     }
 
-    /// Applies a change, and tells the master at once if a condition has begun or ended. If only the text of a
-    /// condition has changed, the master gets it with the answer to the next ping.
+    /// Applies `change` to the conditions, and tells the master at once if a condition has begun or ended. If only a
+    /// condition's message has changed, the master gets the new message in the answer to its next ping.
     fn change_conditions<T>(&mut self, change: impl FnOnce(&mut Conditions) -> T) -> T {
         let before = self.conditions.list();
         let result = change(&mut self.conditions);

@@ -4,28 +4,29 @@ use crate::sabotage::Sabotage;
 use proto_types::{AgentInfo, GpuDevice, capabilities::Capabilities};
 use std::{collections::BTreeMap, time::Duration};
 
-/// How often the shell must send [`crate::Input::Tick`]. Timeouts can be late by up to this interval. A shorter one
-/// would wake an idle agent needlessly.
+/// How often the shell must send [`crate::Input::Tick`]. Timeouts can be late by up to this interval. A shorter
+/// interval would wake an idle agent needlessly.
 pub const TICK: Duration = Duration::from_millis(250);
 
 /// The operator's settings, and the facts that the shell has found out about the machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
     pub info: AgentInfo,
-    /// The capabilities of this release, plus those that depend on the machine.
+    /// The capabilities that the agent announces. Some come with this release, and others depend on the machine.
     pub capabilities: Capabilities,
-    /// The GPUs that tasks may get. The list has at least as many as the agent's resources. If it is `None`, the agent
-    /// knows of no GPUs, and hides none from tasks.
+    /// The GPUs that tasks may get. The list has at least as many entries as the agent's `gpus` resource. With `None`,
+    /// the agent knows of no GPUs, and does not hide any GPU from tasks.
     pub gpus: Option<Vec<GpuDevice>>,
-    /// The index of each GPU, for programs that can open all GPUs of the machine. A GPU without an entry is passed to
-    /// them by its name.
+    /// The machine-wide index of each GPU. A program that can open all GPUs of the machine is told by these indexes
+    /// which GPUs to use. If a GPU has no entry here, the program gets the GPU's name instead.
     pub gpu_indexes: BTreeMap<GpuDevice, usize>,
     pub has_amd_gpus: bool,
     /// The cores that tasks may be pinned to, in order of preference. If the list is empty, no task is pinned.
     pub cores: Vec<u32>,
     /// The kernel's boot id, or empty if it is unknown.
     pub boot_id: String,
-    /// A secret that differs in every run of this agent. The tokens of executors are derived from it.
+    /// A secret that differs each time the agent's process starts. The agent derives the tokens of its executors from
+    /// this secret.
     pub nonce: String,
     /// The time between SIGTERM and SIGKILL for a task without its own grace period.
     pub kill_grace: Duration,
@@ -35,22 +36,24 @@ pub struct Config {
     pub reconnect_timeout: Duration,
     /// How long an executor may take to exit after a shutdown request, in addition to the grace period of its tasks.
     pub shutdown_grace: Duration,
-    /// How long the agent keeps a built-in executor without tasks, so that the next task starts faster.
+    /// How long the agent keeps an idle built-in executor running, so that the framework's next task starts faster.
     pub idle_timeout: Duration,
     /// The delay before an unacknowledged update is sent again. It doubles with each retry.
     pub retry_min: Duration,
     /// The longest delay between two retries of an update.
     pub retry_max: Duration,
-    /// How long a master may be silent before it has admitted the agent. After that, the master's ping settings apply.
+    /// How long the agent waits for a silent master while it is registering. Once the master has admitted the agent,
+    /// the master's ping settings determine the timeout.
     pub master_timeout: Duration,
-    /// How often in a row a built-in executor may die soon after its start. After that, its queued tasks fail.
+    /// How many times in a row a built-in executor may die soon after its start. If the executor dies more often, the
+    /// agent fails the tasks that are queued for it.
     pub restarts_max: u32,
-    /// The delay before a built-in executor is restarted for the second time in a row. It doubles with each further
+    /// The delay before the second restart in a row of a built-in executor. The delay doubles with each further
     /// restart. The first restart is immediate.
     pub restart_backoff: Duration,
     /// How many ids of ended and acknowledged tasks the agent remembers, so that it never starts these tasks again.
     pub finished_max: usize,
-    /// The rules to break on purpose, to show that the simulator notices.
+    /// The rules that the agent breaks on purpose, to show that the simulator detects the resulting bugs.
     pub sabotage: Sabotage,
 }
 

@@ -1,4 +1,4 @@
-//! Everything that an agent does.
+//! The effects that the agent's logic returns, and that the shell carries out.
 
 use crate::{
     input::{ConnectionId, LinkId},
@@ -12,7 +12,7 @@ use proto_types::{
 };
 use std::sync::Arc;
 
-/// The number of a journal record. It starts at 1 each time the agent's process starts.
+/// The number of a journal record. The numbering restarts at 1 each time the agent's process starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogIndex(pub u64);
 
@@ -41,21 +41,21 @@ pub enum Body {
     /// Write this fact to the journal. The indexes count up without gaps.
     Append(LogIndex, Fact),
     ToMaster(LinkId, FromAgent),
-    /// Close a link to a master, and look for the leader again.
+    /// Close a connection to a master, and look for the leader again.
     CloseLink(LinkId, Closed),
-    /// Send this to an executor. The shell fills in the sandboxes of launches.
+    /// Send this message to an executor. If the message launches tasks, the shell fills in their sandbox paths.
     ToExecutor(ConnectionId, ToExecutor),
     CloseExecutor(ConnectionId, ExecutorCloseReason),
     StartExecutor(Box<ExecutorStart>),
-    /// Watch an executor that an earlier run of the agent has started, and report when it is no longer running.
+    /// Watch an executor that was started before the agent restarted, and report when the executor has exited.
     WatchExecutor {
         framework: FrameworkId,
         executor: ExecutorId,
         /// Identifies one start of the executor.
         token: String,
     },
-    /// Kill an executor's process, and report its exit. For a custom executor, also kill all processes that it has
-    /// started.
+    /// Kill an executor's process, and report its exit. For a custom executor, also kill all processes that the
+    /// executor has started.
     KillExecutor {
         framework: FrameworkId,
         executor: ExecutorId,
@@ -69,7 +69,7 @@ pub enum Body {
     /// Look up a Unix user, and report the result.
     LookUpUser {
         name: String,
-        /// Whether the master has asked.
+        /// Whether the master has requested the lookup. Otherwise, the agent is checking an unknown user again.
         for_master: bool,
     },
     Changed(Change),
@@ -93,7 +93,8 @@ pub enum Closed {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExecutorCloseReason {
-    /// A later start of the executor takes over its tasks. The executor exits and leaves them running.
+    /// The agent replaces this executor process by a newer process, which takes over the tasks. The old process exits
+    /// and leaves the tasks running.
     Superseded,
     /// The agent does not know the executor. The executor stops its tasks and exits.
     Unknown,
@@ -102,7 +103,8 @@ pub enum ExecutorCloseReason {
     Replaced,
 }
 
-/// A change for the read model. It carries the whole new record of an object, or says that the object is gone.
+/// A change for the read model, which is the copy of the agent's state that answers queries. A change either carries
+/// the whole new record of an object, or says that the object was removed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
     Agent(Box<AgentView>),
@@ -120,7 +122,7 @@ pub struct AgentView {
     pub info: Arc<AgentInfo>,
     /// The resources that tasks and custom executors use.
     pub used: Resources,
-    /// Whether a master has admitted the agent on the current link.
+    /// Whether the master on the current connection has accepted the agent's registration.
     pub registered: bool,
     /// The agent's conditions, the worst first.
     pub conditions: Vec<AgentCondition>,
@@ -128,7 +130,7 @@ pub struct AgentView {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskView {
-    /// The task's description. It is dropped when the task ends.
+    /// The task's description, or `None` once the task has ended.
     pub info: Option<Arc<TaskInfo>>,
     pub executor: ExecutorId,
     pub role: Role,
@@ -143,7 +145,7 @@ pub struct ExecutorView {
     pub connected: bool,
     /// The executor's process id, or 0 if it is not known yet.
     pub pid: u32,
-    /// The number of its tasks that have not ended.
+    /// The number of the executor's tasks that have not ended.
     pub tasks: usize,
     pub restarts: u32,
 }

@@ -1,4 +1,5 @@
-//! Collects the effects of one input, each with the journal record that must be stored before it is carried out.
+//! Collects the effects of one input. Each effect names the journal record that must be stored before the shell carries
+//! the effect out.
 
 use crate::{
     Agent, AgentView, Body, Change, ConnectionId, Effect, LinkId, LogIndex, journal::fact::Fact,
@@ -11,7 +12,8 @@ use std::sync::Arc;
 pub(crate) struct EffectQueue {
     pub(crate) effects: Vec<Effect>,
     appended: u64,
-    /// The latest record that changed the agent's epoch or id. All later effects wait until it is stored.
+    /// The latest journal record that changed the agent's epoch or id. All later effects wait until this record is
+    /// stored.
     fence: Option<LogIndex>,
 }
 
@@ -33,7 +35,7 @@ impl EffectQueue {
 }
 
 impl Agent {
-    /// Appends a fact to the journal. Returns the record that dependent effects must wait for.
+    /// Appends a fact to the journal. Returns the index of the new record, so that effects can wait until it is stored.
     pub(crate) fn append(&mut self, fact: Fact) -> Option<LogIndex> {
         let forgotten = match &fact {
             Fact::TaskLaunched(_) => self.breaks(Switch::ForgetLaunch),
@@ -47,7 +49,7 @@ impl Agent {
         if self.breaks(Switch::SendBeforeJournal) { None } else { Some(index) }
     }
 
-    /// Sends a message to the master. Without a link, the message is dropped.
+    /// Sends a message to the master. If the agent is not connected to a master, the message is dropped.
     pub(crate) fn send_to_master(&mut self, after: Option<LogIndex>, message: FromAgent) {
         if let Some(link) = &self.link {
             self.effect_queue.push(after, Body::ToMaster(link.id, message));
@@ -66,7 +68,7 @@ impl Agent {
         self.config.sabotage.breaks(switch)
     }
 
-    /// Sends the changed tasks, the changed executors and the agent's own view to the read model.
+    /// Publishes the tasks and executors that have changed, and the agent's own state, so that queries see the changes.
     pub(crate) fn publish(&mut self) {
         for key in std::mem::take(&mut self.frameworks.changed_tasks) {
             let (after, change) = match self.frameworks.task(&key) {

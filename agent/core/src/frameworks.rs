@@ -14,8 +14,8 @@ pub(crate) enum FrameworkState {
     Active,
     /// The master has shut the framework down, so the agent stops its tasks and executors.
     ShutDown,
-    /// The agent was marked as gone, so it stops the framework's tasks and executors. No master will acknowledge their
-    /// updates.
+    /// The agent was marked as GONE, so it stops the framework's tasks and executors. No master will acknowledge the
+    /// status updates of these tasks.
     Abandoned,
 }
 
@@ -27,12 +27,13 @@ pub(crate) struct Framework {
     pub(crate) executors: BTreeMap<ExecutorId, Executor>,
 }
 
-/// All frameworks with the resources that they use. It also tracks the changes that the read model has not got yet.
+/// All frameworks on this agent, and the resources that they use. The table also tracks which tasks and executors have
+/// changed since the agent last published its state.
 #[derive(Debug, Default)]
 pub(crate) struct Frameworks {
     pub(crate) by_id: BTreeMap<FrameworkId, Framework>,
-    /// The resources of the live tasks and the custom executors. Reservations that were made at run time are ignored
-    /// here, because only the master tracks them.
+    /// The resources that live tasks and custom executors use. Dynamically reserved resources count as unreserved here,
+    /// because only the master tracks dynamic reservations.
     pub(crate) used: Resources,
     pub(crate) changed_tasks: BTreeSet<TaskKey>,
     pub(crate) changed_executors: BTreeSet<(FrameworkId, ExecutorId)>,
@@ -49,7 +50,7 @@ impl Frameworks {
         self.by_id.get(&key.framework)?.tasks.get(&key.task)
     }
 
-    /// Returns the task for a change, and marks it for the read model.
+    /// Returns the task for modification, and marks it as changed, so that the agent publishes the task's new state.
     pub(crate) fn change_task(&mut self, key: &TaskKey) -> Option<&mut Task> {
         let task = self.by_id.get_mut(&key.framework)?.tasks.get_mut(&key.task)?;
         if !self.changed_tasks.contains(key) {
@@ -62,14 +63,16 @@ impl Frameworks {
         self.by_id.get(framework)?.executors.get(executor)
     }
 
-    /// Returns the executor for a change, and marks it for the read model.
+    /// Returns the executor for modification, and marks it as changed, so that the agent publishes the executor's new
+    /// state.
     pub(crate) fn change_executor(&mut self, framework: &FrameworkId, executor: &ExecutorId) -> Option<&mut Executor> {
         let found = self.by_id.get_mut(framework)?.executors.get_mut(executor)?;
         self.changed_executors.insert((framework.clone(), executor.clone()));
         Some(found)
     }
 
-    /// Adds a task. Unless it has ended, it counts towards the used resources, and is added to its executor.
+    /// Adds a task. If the task has not ended, this also counts the task's resources as used, and adds the task to its
+    /// executor's list.
     pub(crate) fn insert_task(&mut self, key: &TaskKey, task: Task) {
         let framework = self.by_id.entry(key.framework.clone()).or_default();
         if !task.is_over() {
@@ -126,8 +129,8 @@ impl Frameworks {
         self.by_id.iter().flat_map(executors_of).collect()
     }
 
-    /// Unmarks the tasks and executors that no longer exist. After a replay of the journal, the read model has never
-    /// heard of them.
+    /// Removes the tasks and executors that no longer exist from the sets of unpublished changes. The agent calls this
+    /// after replaying the journal. Nothing has been published at that point, so no removal needs to be announced.
     pub(crate) fn unmark_removed(&mut self) {
         let frameworks = &self.by_id;
         self.changed_tasks

@@ -1,11 +1,11 @@
-//! Everything that an agent reacts to.
+//! The inputs that the shell passes to the agent's logic.
 
 use proto_types::{
     AgentCondition, Epoch, ExecutorId, FrameworkId, VolumeId, executor_messages::FromExecutor, link::ToAgent,
 };
 use std::collections::BTreeSet;
 
-/// Identifies one control stream to a master. The shell gives each new link a higher number.
+/// Identifies one link, which is a connection to a master. The shell gives each new link a higher number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LinkId(pub u64);
 
@@ -17,7 +17,7 @@ pub struct ConnectionId(pub u64);
 pub enum Input {
     /// Time has passed. The shell sends this at least once per [`crate::config::TICK`].
     Tick,
-    /// A link to a master is open; the agent registers on it.
+    /// The shell has opened a connection to a master. The agent registers over this connection.
     LinkOpened {
         link: LinkId,
     },
@@ -29,7 +29,7 @@ pub enum Input {
         epoch: Epoch,
         message: ToAgent,
     },
-    /// An executor has sent a message. Its first message must be its subscription.
+    /// An executor has sent a message. The first message on each connection must be a subscription.
     FromExecutor {
         connection: ConnectionId,
         message: FromExecutor,
@@ -48,7 +48,7 @@ pub enum Input {
         /// Whether the process is known to have exited with 0.
         is_success: bool,
     },
-    /// A custom executor does not get these tasks, because their sandboxes cannot be made.
+    /// The shell could not create the sandboxes of these tasks, so it has not sent the tasks to their custom executor.
     SandboxesFailed {
         connection: ConnectionId,
         tasks: Vec<proto_types::TaskId>,
@@ -67,7 +67,8 @@ pub enum Input {
         /// The executor's Unix user, if the lookup of that user has failed.
         unknown_user: Option<String>,
     },
-    /// A custom executor has ended after the kernel killed some of its processes for lack of memory. Its exit follows.
+    /// A custom executor has ended after the kernel killed some of its processes for lack of memory. The shell sends
+    /// `ExecutorExited` next.
     ExecutorOomKilled {
         framework: FrameworkId,
         executor: ExecutorId,
@@ -76,7 +77,8 @@ pub enum Input {
         /// How and why the executor has ended, as text for users.
         message: String,
     },
-    /// An earlier run of the agent journalled the start of an executor, but ended before it started the process.
+    /// The journal records the start of an executor, but the agent's previous process ended before it started the
+    /// executor.
     ExecutorNeverRan {
         framework: FrameworkId,
         executor: ExecutorId,
@@ -91,7 +93,7 @@ pub enum Input {
     VolumesInTransfer(BTreeSet<VolumeId>),
     /// All conditions that the regular checks of the machine have found.
     Checked(Vec<AgentCondition>),
-    /// Whether the journal can be written. While it cannot, the shell stores no facts.
+    /// Reports whether the journal can be written. While `error` is set, the shell stores no facts.
     Journal {
         error: Option<String>,
     },

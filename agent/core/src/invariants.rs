@@ -83,8 +83,8 @@ impl Agent {
         }
     }
 
-    /// Checks that a framework is abandoned exactly if the agent is gone, and that the agent keeps no needless state
-    /// for it.
+    /// Checks that a framework has the state `Abandoned` if and only if the agent was marked as GONE. Also checks that
+    /// the agent keeps no needless state for the framework.
     fn check_framework_state(&self, id: &FrameworkId, framework: &Framework, violations: &mut Vec<Violation>) {
         let abandoned = framework.state == FrameworkState::Abandoned;
         if abandoned != self.is_gone() {
@@ -113,7 +113,8 @@ impl Agent {
 fn check_tasks(id: &FrameworkId, framework: &Framework, violations: &mut Vec<Violation>) {
     for (task_id, task) in &framework.tasks {
         let numbers: Vec<u64> = task.unacknowledged.iter().map(|status| status.sequence).collect();
-        // A gap is only allowed where the agent has skipped numbers, because the journal may have lost updates.
+        // Sequence numbers may only have a gap where the agent has skipped numbers on purpose. The agent skips numbers
+        // when the journal may have lost updates.
         let follows = |pair: &[u64]| pair[1] == pair[0] + 1 || pair[1] > pair[0] + UPDATES_LOST_MAX;
         let in_order = numbers.windows(2).all(follows) && numbers.last().is_none_or(|last| *last == task.sequence);
         if !in_order {

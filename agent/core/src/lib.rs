@@ -17,9 +17,9 @@
 //! **Architecture invariant:** this crate uses no clock, random numbers, disk, sockets or logging. The caller passes
 //! the time with every call, and gets reports back as values.
 //!
-//! **Architecture invariant:** the agent journals a fact before it acts on it. It writes an epoch before it obeys that
-//! master, a launch before the executor gets it, and an update before it sends it. A master receives nothing that a
-//! crash of the machine could undo ([`Durability`]).
+//! **Architecture invariant:** the agent writes a fact to its journal before it acts on that fact. It journals a
+//! master's epoch before it obeys that master, a launch before the executor gets the launch, and an update before the
+//! update is sent. A master receives nothing that a crash of the machine could undo ([`Durability`]).
 
 mod conditions;
 pub mod config;
@@ -90,7 +90,7 @@ pub struct Agent {
     last_ping: u64,
     conditions: conditions::Conditions,
     was_refused_as_copy: bool,
-    /// Whether the read model needs a new [`AgentView`].
+    /// Whether the agent's own state has changed since the agent last published an [`AgentView`].
     view_changed: bool,
 }
 
@@ -141,8 +141,8 @@ impl Agent {
             .all(|framework| framework.executors.is_empty() && framework.tasks.values().all(tasks::Task::is_over))
     }
 
-    /// Whether an operator has marked the agent as gone, and it has no new id yet. Such an agent stops all its tasks
-    /// and executors, and then asks for a new id on its next link.
+    /// Whether an operator has marked the agent as GONE, and the agent has no new id yet. Such an agent stops all its
+    /// tasks and executors. It then asks for a new id when it next connects to a master.
     #[must_use]
     pub fn is_gone(&self) -> bool {
         self.id.is_none() && self.cluster.is_some()

@@ -1,4 +1,5 @@
-//! The link to the master: registration, pings and fencing. Masters with a lower epoch than the highest seen are ignored.
+//! The agent's connection to the master, called the link: registration, pings and fencing. The agent ignores a master
+//! whose epoch is lower than the highest epoch that the agent has seen.
 
 use crate::{
     Agent, Body, Closed, LinkId,
@@ -25,7 +26,7 @@ pub(crate) enum RegistrationState {
 pub(crate) struct Link {
     pub(crate) id: LinkId,
     pub(crate) registration_state: RegistrationState,
-    /// Whether the master has asked about a user on this link.
+    /// Whether the master has asked over this connection whether a Unix user exists.
     pub(crate) asks_for_users: bool,
     master_timeout: Duration,
     timer: Option<TimerKey>,
@@ -67,7 +68,8 @@ impl Agent {
             return;
         }
         let registration_state = self.link.as_ref().map_or(RegistrationState::NotSent, |link| link.registration_state);
-        // A master with a lower epoch must also read the whole registration, because it learns the higher epoch there.
+        // The master sends this ping while it reads the registration. Accept the ping even from a master with an
+        // outdated epoch, because that master must read the whole registration to learn of the higher epoch.
         if registration_state == RegistrationState::Sent && message == ToAgent::Ping(REGISTRATION_PING) {
             self.reset_master_timeout();
             return;
@@ -136,8 +138,8 @@ impl Agent {
         self.close_link(link, Closed::Deposed { epoch, seen: self.epoch });
     }
 
-    /// Records a higher epoch, so that older masters are refused. Only call it for a master of the agent's own cluster,
-    /// because the epochs of different clusters cannot be compared.
+    /// Records the epoch if it is the highest so far, so that the agent refuses earlier leaders. Only call this for a
+    /// master of the agent's own cluster, because the epochs of different clusters cannot be compared.
     fn record_epoch(&mut self, epoch: Epoch) {
         if epoch > self.epoch {
             self.epoch = epoch;
@@ -146,7 +148,7 @@ impl Agent {
         }
     }
 
-    /// Whether the master belongs to another cluster than the agent. If so, this also closes the link.
+    /// Whether the master and the agent belong to different clusters. If they do, this also closes the connection.
     fn is_other_cluster(&mut self, link: LinkId, cluster: &ClusterId) -> bool {
         let Some(ours) = self.cluster.as_ref().filter(|ours| *ours != cluster) else { return false };
         let message = format!("the master belongs to cluster {cluster}, but the agent belongs to cluster {ours}");
@@ -168,14 +170,16 @@ impl Agent {
         self.view_changed = true;
         self.reset_master_timeout();
         self.was_refused_as_copy = false;
-        // A master before 0.5 only learns of a full disk from a pong.
+        // Masters older than release 0.5 only learn of a full disk from a pong, so send a pong now.
         if self.conditions.is_disk_full() {
             self.pong();
         }
     }
 
-    /// Handles a refused registration. The master may belong to another cluster, so its epoch is not recorded. The
-    /// operator sees the reason whatever the epoch is, but only a current master may declare the agent gone.
+    /// Handles a master's refusal of the registration. The master may belong to another cluster, so the agent does not
+    /// record the master's epoch. The agent shows the reason to the operator even if that epoch is outdated. The
+    /// exception is the refusal that marks the agent as GONE, which the agent only accepts from a master with a current
+    /// epoch.
     fn on_refused(&mut self, link: LinkId, epoch: Epoch, reason: RefusedReason, message: String) {
         if reason == RefusedReason::Gone && self.is_stale_epoch(epoch) {
             self.close_stale_link(link, epoch);
@@ -189,8 +193,8 @@ impl Agent {
         self.close_link(link, Closed::Refused { reason, message });
     }
 
-    /// Stops all frameworks, because an operator has marked the agent as gone. When no task or executor is left, the
-    /// agent asks for a new id on its next link.
+    /// Stops all frameworks, because an operator has marked the agent as GONE. When no task or executor is left, the
+    /// agent asks for a new id on its next connection to a master.
     fn abandon(&mut self) {
         let frameworks: Vec<_> = self.frameworks.by_id.keys().cloned().collect();
         self.append(Fact::Abandoned);
@@ -201,8 +205,9 @@ impl Agent {
         }
     }
 
-    /// Registers on a new link. An agent that is gone first waits until its old tasks and executors have ended, because
-    /// the master assumes that a new agent is idle, and offers all its resources.
+    /// Registers with the master if the connection is new. An agent that was marked as GONE first waits until its old
+    /// tasks and executors have ended. The reason is that it registers as a new agent, and the master assumes that all
+    /// resources of a new agent are free to offer.
     pub(crate) fn register_if_ready(&mut self) {
         let has_abandoned_work = self.is_gone() && !self.frameworks.by_id.is_empty();
         let Some(link) = self

@@ -6,7 +6,7 @@ use proto_types::{
     weight::{BASE, Weigh},
 };
 
-/// Estimates the size of a launch in bytes, including the names of its user and its sandbox.
+/// Estimates the size of a launch in bytes, including the user name and the sandbox path.
 #[must_use]
 pub fn launch_weight(launch: &TaskLaunch) -> usize {
     4 * BASE + launch.task.weight() + launch.gpus.len() * BASE

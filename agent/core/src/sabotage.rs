@@ -1,5 +1,5 @@
-//! Rules that an agent breaks on purpose, to show that the tests notice it. In a release build without the feature
-//! `sabotage`, [`Sabotage::breaks`] is a constant.
+//! Rules that an agent breaks on purpose, to show that the tests detect the resulting bugs. In a release build without
+//! the feature `sabotage`, [`Sabotage::breaks`] always returns false.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Switch {
@@ -11,13 +11,13 @@ pub enum Switch {
     ForgetLaunch,
     SkipResourceCheck,
     DropTailOnReconnect,
-    /// Updates are never sent again.
+    /// The agent never retries a status update.
     NeverRetry,
-    /// Tasks of an executor that died are started again instead of adopted.
+    /// After an executor has died, its replacement starts the tasks again instead of adopting them.
     RestartInsteadOfAdopt,
     /// The agent forgets a kill if the task's executor is not connected.
     ForgetKill,
-    /// Updates that an executor sends again are taken as new.
+    /// The agent treats an update that an executor has sent twice as two different updates.
     TakeUpdatesTwice,
 }
 

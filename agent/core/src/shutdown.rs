@@ -5,7 +5,8 @@ use proto_types::{ExecutorId, FrameworkId, KillPolicy, TaskKey, executor_message
 use std::time::Duration;
 
 impl Agent {
-    /// Stops a framework's tasks and executors. The agent still sends their updates, unless the framework is abandoned.
+    /// Stops a framework's tasks and executors. The agent still sends the tasks' status updates to the master, unless
+    /// the reason for the shutdown is that the agent was marked as GONE (`FrameworkState::Abandoned`).
     pub(crate) fn on_shutdown_framework(&mut self, framework: &FrameworkId, framework_state: FrameworkState) {
         let Some(known) = self.frameworks.by_id.get_mut(framework) else { return };
         let was_shutting_down = known.state != FrameworkState::Active;
@@ -29,7 +30,7 @@ impl Agent {
     }
 
     fn shut_down_framework(&mut self, framework: &FrameworkId, reason: Reason) {
-        // An abandoned framework is already removed if it had only ended tasks.
+        // If the agent was marked as GONE and all tasks of the framework had ended, the framework is already removed.
         let Some(known) = self.frameworks.by_id.get(framework) else { return };
         let executors: Vec<ExecutorId> = known.executors.keys().cloned().collect();
         let tasks: Vec<TaskKey> = known
@@ -40,7 +41,8 @@ impl Agent {
             .collect();
         for key in tasks {
             let built_in = self.frameworks.task(&key).is_some_and(|task| task.executor.is_built_in());
-            // Draining would not help, because the framework is gone, or the agent does not wait for load balancers.
+            // Skip the drain time, in which load balancers stop sending traffic to a task. Either the framework is
+            // being removed, or the agent is stopping and does not wait for load balancers.
             let policy = KillPolicy::UNDRAINED;
             if built_in && let Some(connection) = self.kill(&key, policy, reason) {
                 self.send_to_executor(None, connection, ToExecutor::Kill { tasks: vec![key.task], policy });
@@ -51,8 +53,8 @@ impl Agent {
         }
     }
 
-    /// Tells an executor to exit. The built-in executor is only told once its tasks have ended, so that it leaves none
-    /// behind.
+    /// Tells an executor to exit. The built-in executor only gets this request after all its tasks have ended, so that
+    /// no task keeps running without an executor.
     pub(crate) fn shut_down_executor(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
         if executor.is_built_in() {
@@ -93,7 +95,8 @@ impl Agent {
         graces.max().unwrap_or(self.config.kill_grace)
     }
 
-    /// Forgets the ended tasks of an abandoned framework, because no master will acknowledge their updates.
+    /// Forgets a framework's ended tasks after the agent was marked as GONE, because no master will acknowledge the
+    /// status updates of these tasks.
     fn forget_ended_tasks(&mut self, framework: &FrameworkId) {
         let Some(known) = self.frameworks.by_id.get(framework) else {
             debug_assert!(false, "every caller has just found the framework");
@@ -110,7 +113,7 @@ impl Agent {
 }
 
 impl Agent {
-    /// Continues a framework's shutdown that an earlier run of the agent has begun.
+    /// Continues a framework's shutdown that a restart of the agent has interrupted.
     pub(crate) fn resume_shutdown(&mut self, framework: &FrameworkId) {
         let Some(known) = self.frameworks.by_id.get(framework) else {
             debug_assert!(false, "the shutdown of one framework removes no other framework");

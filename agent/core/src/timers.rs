@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Timer {
     MasterTimeout,
-    /// A task's unacknowledged updates are sent again.
+    /// The agent resends a task's unacknowledged updates.
     Retry(TaskKey),
-    /// An executor has missed a deadline, or has been idle for too long. Its phase says which deadline this is.
+    /// An executor has missed a deadline, or has been idle for too long. The executor's phase says which timeout it is.
     Executor(FrameworkId, ExecutorId),
-    /// A custom executor has not stopped a task by the deadline of its kill.
+    /// A custom executor was told to kill a task, and has not stopped the task in time.
     KillLimit(TaskKey),
-    /// The successors in the chain of this task have waited for too long.
+    /// The successors that are queued behind this task have waited too long to start.
     Chain(TaskKey),
     /// The agent tries again to remove the data of a volume.
     Wipe(VolumeId),

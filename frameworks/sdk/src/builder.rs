@@ -27,11 +27,11 @@ use tokio::sync::mpsc;
 #[derive(Debug)]
 pub struct Framework {
     pub(crate) config: Config,
-    /// The masters' addresses. The list is empty if no setting names a cluster.
+    /// The masters' addresses. The list is empty if neither the program nor the user's settings name a master.
     masters: Vec<MasterAddress>,
     pub(crate) id_store: Option<IdStore>,
     pub(crate) credential: Option<Credential>,
-    /// Whether the program set the incarnation. Otherwise it comes from the clock.
+    /// Whether the program has set the scheduler's incarnation number. Otherwise, the number comes from the clock.
     pub(crate) has_explicit_incarnation: bool,
     pub(crate) handle: Handle,
     pub(crate) commands: mpsc::Receiver<Command>,
@@ -130,10 +130,11 @@ impl TryFrom<Builder> for Framework {
 }
 
 impl Builder {
-    /// Sets the address of any master, `host:port`, or several separated by commas. The driver finds the leader through
-    /// them, and learns and stores the other masters.
-    /// With the feature `zookeeper`, `zk://host:port[,host:port ...]/path` also works. Default: `PROFFER_MASTER`,
-    /// or else the masters of the latest login, or else 127.0.0.1:5050 unless another person's cluster listens there.
+    /// Sets the address of any master as `host:port`, or several addresses separated by commas. The driver finds the
+    /// leader through these masters. It also learns the addresses of the other masters, and stores them. With the
+    /// feature `zookeeper`, `zk://host:port[,host:port ...]/path` also works. The default is `PROFFER_MASTER`, or else
+    /// the masters of the latest `proffer login`. Without either, the driver uses 127.0.0.1:5050, unless another
+    /// person's cluster listens there.
     #[must_use]
     pub fn master(mut self, addresses: impl Into<String>) -> Self {
         self.masters.push(addresses.into());
@@ -141,7 +142,7 @@ impl Builder {
     }
 
     /// Sets the framework's credential, such as `Credential::of_token(text.parse()?, "my settings")`. Default:
-    /// `PROFFER_TOKEN` or `PROFFER_TOKEN_FILE`, or else the login.
+    /// `PROFFER_TOKEN` or `PROFFER_TOKEN_FILE`, or else the token from `proffer login`.
     #[must_use]
     pub fn credential(mut self, credential: Credential) -> Self {
         self.credential = Some(credential);
@@ -163,18 +164,19 @@ impl Builder {
     }
 
     /// Identifies the framework by its name. The master finds or creates your framework of that name, so you need not
-    /// store an id. While another scheduler of the framework is active, this one waits as a standby. The framework has
-    /// a [`crate::State`], and owns its reservations. This needs masters of 0.6 or later.
+    /// store an id. While another scheduler of the framework is active, this scheduler waits as a standby. A named
+    /// framework has a [`crate::State`] that the master stores, and owns the reservations that it makes. This needs
+    /// masters of release 0.6 or later.
     ///
-    /// If you also set [`Builder::id_file`], the existing framework in that file gets the name.
+    /// If you also set [`Builder::id_file`], the existing framework whose id is in that file gets the name.
     #[must_use]
     pub fn named(mut self) -> Self {
         self.is_named = true;
         self
     }
 
-    /// Sets how long tasks keep running while no scheduler is connected. Default: one hour. For a named framework the
-    /// default is one year, because the timeout also deletes its state.
+    /// Sets how long tasks keep running while no scheduler is connected. Default: one hour. For a named framework, the
+    /// default is one year, because the master also deletes the framework's stored state when the timeout expires.
     #[must_use]
     pub fn failover_timeout(mut self, timeout: Duration) -> Self {
         self.failover_timeout = Some(timeout);
@@ -209,16 +211,17 @@ impl Builder {
         self
     }
 
-    /// Also asks for offers without CPUs and memory, such as the ports of a full agent. Use this to start an executor on
-    /// every agent.
+    /// Also asks for offers that have no CPUs and no memory, such as an offer of only the ports of a full agent. Use
+    /// this to start an executor on every agent.
     #[must_use]
     pub fn small_offers(mut self) -> Self {
         self.small_offers = true;
         self
     }
 
-    /// Excludes the reservations of your other schedulers from this framework's offers. Use this if the scheduler uses
-    /// any resources that it is offered. Operators' reservations are still offered.
+    /// Keeps resources that your other schedulers have reserved out of this framework's offers. Use this if the
+    /// scheduler launches tasks on whatever it is offered. The framework still gets offers of resources that operators
+    /// have reserved.
     #[must_use]
     pub fn skip_reservations(mut self) -> Self {
         self.skips_reservations = true;
@@ -233,15 +236,16 @@ impl Builder {
     }
 
     /// Sets what happens to the framework's tasks when their agent drains. With any policy but the default, the driver
-    /// calls [`Scheduler::agent_notices`]. Default: the master kills the tasks. Masters before 0.3 always kill them.
+    /// calls [`Scheduler::agent_notices`]. Default: the master kills the tasks. Masters older than release 0.3 always
+    /// kill the tasks.
     #[must_use]
     pub fn drain_policy(mut self, policy: DrainPolicy) -> Self {
         self.drain_policy = policy;
         self
     }
 
-    /// Stores the framework's id in this file, so that the next scheduler takes over its tasks. By default, every run
-    /// registers a new framework.
+    /// Stores the framework's id in this file, so that the next scheduler takes over the framework's tasks. By default,
+    /// every run of the program registers a new framework.
     #[must_use]
     pub fn id_file(mut self, path: impl Into<PathBuf>) -> Self {
         self.id_file = Some(path.into());
@@ -257,8 +261,9 @@ impl Builder {
         self
     }
 
-    /// Sets the scheduler's incarnation. A scheduler takes over from one with a lower incarnation. If both are equal,
-    /// the later scheduler takes over. Default: the start time in milliseconds since 1970.
+    /// Sets the scheduler's incarnation number. A scheduler takes over the framework from a scheduler with a lower
+    /// number. If the numbers are equal, the scheduler that subscribes later takes over. Default: the start time in
+    /// milliseconds since 1970.
     #[must_use]
     pub fn incarnation(mut self, incarnation: u64) -> Self {
         self.incarnation = Some(incarnation);
@@ -267,8 +272,8 @@ impl Builder {
 
     /// Turns off automatic acknowledgements. The scheduler must call [`crate::Context::acknowledge`] for its updates.
     ///
-    /// If an answer to a reconciliation reports a task's end first, the scheduler still gets the task's last update, so
-    /// that it decides when to acknowledge it.
+    /// A reconciliation answer may report a task's end before the task's terminal update arrives. The scheduler then
+    /// still gets the terminal update, so that the scheduler decides when that update is acknowledged.
     #[must_use]
     pub fn explicit_acknowledgements(mut self) -> Self {
         self.explicit_acknowledgements = true;
@@ -327,7 +332,8 @@ impl Builder {
         let config = Config {
             framework,
             cluster,
-            // The incarnation must grow even if the wall clock was set back.
+            // The incarnation number must be higher than that of the previous scheduler, even if the wall clock was set
+            // back.
             incarnation: self.incarnation.unwrap_or(now.max(stored_incarnation + 1)),
             wants: Wants { suppressed, constraints, credit: self.credit },
             small_offers: self.small_offers,
@@ -382,7 +388,7 @@ impl Builder {
     }
 }
 
-/// The addresses of these masters, or else the default one.
+/// The addresses of these masters as text. If the list is empty, returns the default address.
 fn addresses(masters: &[MasterAddress]) -> Vec<String> {
     if masters.is_empty() {
         return vec![MasterAddress::default().to_string()];
@@ -390,7 +396,7 @@ fn addresses(masters: &[MasterAddress]) -> Vec<String> {
     masters.iter().map(|master| master.as_str().to_owned()).collect()
 }
 
-/// This machine's hostname, for display. It is empty if it cannot be read.
+/// This machine's hostname, for display. Returns an empty string if the hostname cannot be read.
 fn hostname() -> String {
     std::fs::read_to_string("/proc/sys/kernel/hostname").map(|name| name.trim().to_owned()).unwrap_or_default()
 }

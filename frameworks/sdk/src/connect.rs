@@ -6,7 +6,7 @@ use proffer_client::discovery::{DEFAULT_MASTER, Discovery, Source, Store, source
 use std::{fmt, str::FromStr};
 use tonic::transport::Channel;
 
-/// The HTTP/2 flow-control window, in bytes. A smaller one would stall a busy stream.
+/// The HTTP/2 flow-control window, in bytes. A smaller window would stall a busy stream.
 const STREAM_WINDOW: u32 = 4 << 20;
 
 /// The prefix of a ZooKeeper address.
@@ -17,7 +17,7 @@ const ZOOKEEPER_SCHEME: &str = "zk://";
 #[derive(Clone, Eq)]
 pub struct MasterAddress {
     text: String,
-    /// The setting that the address comes from. It is `None` if the program passed the address itself.
+    /// The setting that the address comes from. This is `None` if the program has passed the address directly.
     source: Option<Source>,
 }
 
@@ -65,8 +65,8 @@ impl MasterAddress {
         Self { text, source: None }
     }
 
-    /// The masters that a command uses. `option` is the value of its `--master` flag. The list is empty if no setting
-    /// names a cluster.
+    /// Returns the masters that a `proffer` command uses. `option` is the value of the command's `--master` flag. The
+    /// list is empty if neither the flag nor any other setting names a master.
     #[doc(hidden)]
     pub fn configured(option: Option<&str>) -> Result<Vec<Self>, Error> {
         let (list, source) = source::masters(option);
@@ -125,9 +125,9 @@ fn parse_election(_: &str) -> Result<String, String> {
     Err("this program was built without the feature zookeeper; name masters as host:port".to_owned())
 }
 
-/// Returns a connection to a master, which opens on first use. If a token is available, the connection uses TLS and
-/// sends the token. The token comes from `PROFFER_TOKEN`, the file in `PROFFER_TOKEN_FILE`, `proffer login`, or the
-/// task that runs this program.
+/// Returns a connection to a master. The connection opens on first use. If a token is available, the connection uses
+/// TLS and sends the token. The token comes from `PROFFER_TOKEN`, the file in `PROFFER_TOKEN_FILE`, `proffer login`, or
+/// the task that runs this program.
 #[must_use]
 pub fn channel(master: &MasterAddress) -> Channel {
     let endpoint = proffer_client::channel::endpoint(master.as_str())
@@ -137,7 +137,8 @@ pub fn channel(master: &MasterAddress) -> Channel {
     proffer_client::channel::lazy_to_master(&endpoint, None)
 }
 
-/// Finds the leader through these masters, or through their election. An empty list means the default address.
+/// Creates the client that finds the leader, either by asking these masters or by following their election in
+/// ZooKeeper. An empty list means the default address.
 pub(crate) fn discovery(masters: &[MasterAddress]) -> Discovery {
     let Some(first) = masters.first() else { return Discovery::by_default(Store::of_process()) };
     let discovery = match masters.iter().find_map(|address| Some((address, crate::election::named_by(address)?))) {

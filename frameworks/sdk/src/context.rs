@@ -16,8 +16,8 @@ use proto_types::{
 };
 use std::{sync::Arc, time::Duration};
 
-/// The calls that a handler can make. The driver collects them and sends them when the handler returns. They take
-/// effect in the order in which they were made.
+/// The calls that a handler can make. The driver collects the calls, and sends them when the handler returns. The calls
+/// take effect in the order in which the handler made them.
 #[derive(Debug)]
 pub struct Context<'a> {
     pub(crate) calls: &'a mut Vec<UserCall>,
@@ -30,23 +30,25 @@ pub struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// The stored state of a [named](crate::Builder::named) framework. Returns `None` before
-    /// [`crate::Scheduler::subscribed`], and for a framework that is not named.
+    /// The state that the master stores for a [named](crate::Builder::named) framework. Returns `None` until the driver
+    /// calls [`crate::Scheduler::subscribed`]. Always returns `None` for a framework that is not named.
     pub fn state(&mut self) -> Option<&mut State> {
         self.state.as_deref_mut()
     }
 
-    /// Launches tasks on an offer with the built-in executor, and declines the rest of the offer.
+    /// Launches tasks on an offer with the built-in executor, and declines the offered resources that the tasks don't
+    /// use.
     pub fn launch(&mut self, offer: &Offer, tasks: impl IntoIterator<Item = TaskInfo>) {
         self.launch_all(std::slice::from_ref(offer), tasks);
     }
 
-    /// Launches tasks on several offers of one agent with the built-in executor, and declines the rest of the offers.
+    /// Launches tasks on several offers of one agent with the built-in executor, and declines the offered resources
+    /// that the tasks don't use.
     pub fn launch_all(&mut self, offers: &[Offer], tasks: impl IntoIterator<Item = TaskInfo>) {
         self.launch_on(offers, None, tasks, false);
     }
 
-    /// Launches a task group on an offer. Its tasks start together and fail together.
+    /// Launches a task group on an offer. The tasks of the group start together and fail together.
     pub fn launch_group(&mut self, offer: &Offer, tasks: impl IntoIterator<Item = TaskInfo>) {
         self.launch_on(std::slice::from_ref(offer), None, tasks, true);
     }
@@ -66,37 +68,39 @@ impl Context<'_> {
         self.accept_typed(acceptances.into_iter().map(Acceptance::into_typed).collect(), true);
     }
 
-    /// Accepts offers with Proffer's internal types. This method is for the built-in frameworks, and may change in any
-    /// release.
+    /// Accepts offers, with the launches given as Proffer's internal types. This method is for the built-in frameworks,
+    /// and may change in any release.
     #[doc(hidden)]
     pub fn accept_typed(&mut self, acceptances: Vec<scheduling::Acceptance>, all_or_nothing: bool) {
         self.calls.push(UserCall::Accept { acceptances, all_or_nothing });
     }
 
-    /// Declines an offer. For five seconds, the master only offers this agent again if it has more to offer.
+    /// Declines an offer. During the next five seconds, the master only offers this agent to the framework again if the
+    /// agent has more free resources than the declined offer had.
     pub fn decline(&mut self, offer: &Offer) {
         self.decline_for([offer.id.clone()], REFUSE_DEFAULT);
     }
 
-    /// Declines offers like [`Context::decline`], but for the time `refuse`.
+    /// Declines offers like [`Context::decline`], but the master withholds the resources for the time `refuse` instead
+    /// of five seconds.
     pub fn decline_for(&mut self, offers: impl IntoIterator<Item = OfferId>, refuse: Duration) {
         self.calls.push(UserCall::Decline { offers: offers.into_iter().collect(), filters: Filters { refuse } });
     }
 
-    /// Kills a task with its own kill policy.
+    /// Kills a task, using the kill policy from the task's description.
     pub fn kill(&mut self, task: TaskId) {
         self.kill_all([task], KillPolicy::default());
     }
 
     /// Kills tasks. Unset fields of `policy` come from each task's own kill policy.
     ///
-    /// Killing a task again can only shorten its remaining time. For example, [`KillPolicy::UNDRAINED`] ends the
-    /// draining of a task, so that the agent stops it.
+    /// Killing a task a second time can only shorten the time that the task has left. For example, a second kill with
+    /// [`KillPolicy::UNDRAINED`] skips the rest of the task's drain time, so that the agent stops the task now.
     pub fn kill_all(&mut self, tasks: impl IntoIterator<Item = TaskId>, policy: KillPolicy) {
         self.calls.push(UserCall::Kill { tasks: tasks.into_iter().collect(), policy });
     }
 
-    /// Resumes offers for all roles, including offers of declined resources.
+    /// Resumes offers for all roles. The master also offers resources again that the scheduler has recently declined.
     pub fn revive(&mut self) {
         self.revive_roles([]);
     }
@@ -116,46 +120,47 @@ impl Context<'_> {
         self.calls.push(UserCall::Suppress(roles.into_iter().collect()));
     }
 
-    /// Replaces the roles for which the framework gets offers. Its other settings stay the same.
+    /// Replaces the roles for which the framework gets offers. The framework's other settings stay the same.
     pub fn set_roles(&mut self, roles: impl IntoIterator<Item = Role>) {
         self.calls.push(UserCall::SetRoles(roles.into_iter().collect()));
     }
 
-    /// Tells the master which resources the scheduler waits for, the most important demand first. The master collects
-    /// freed resources for each demand, and offers them once they are enough. So decline offers that are too small, and
-    /// never hold them.
+    /// Tells the master which resources the scheduler is waiting for. List the most important demand first. The master
+    /// holds resources back for each demand as they become free, and offers these resources once they are enough for
+    /// the demand. So decline offers that are too small, and never hold on to them.
     ///
-    /// The list replaces the previous one. Call this whenever the list may have changed. The driver only sends changes,
-    /// and repeats the list for a new leader. Lower the counts when you launch tasks, and don't suppress offers while
-    /// you have demands.
+    /// The list replaces the previous list. Call this whenever your demands may have changed. The driver only sends the
+    /// list if it has changed, and sends it again to a new leader. Lower a demand's count when you launch its tasks,
+    /// and don't suppress offers while you have demands.
     ///
-    /// A list has at most 256 demands, with different ids. If it is invalid, the driver calls
+    /// A list may have at most 256 demands, and their ids must differ. If the list is invalid, the driver calls
     /// [`crate::Scheduler::refused`], and the master keeps the previous list.
     pub fn set_demands(&mut self, demands: impl IntoIterator<Item = crate::Demand>) {
         self.calls.push(UserCall::SetDemands(demands.into_iter().collect()));
     }
 
     /// Lets the master ask the scheduler to end tasks. From now on, the driver calls [`crate::Scheduler::release`] if
-    /// the framework has more than its fair share while other frameworks wait.
+    /// the framework uses more than its fair share while other frameworks wait for resources.
     pub fn release_on_request(&mut self) {
         self.calls.push(UserCall::ReleaseOnRequest);
     }
 
-    /// Acknowledges an update. Only call this with [`crate::Builder::explicit_acknowledgements`].
+    /// Acknowledges an update. Only call this if you have turned on [`crate::Builder::explicit_acknowledgements`].
     pub fn acknowledge(&mut self, status: &TaskStatus) {
         self.calls.push(UserCall::Acknowledge { task: status.task.clone(), sequence: status.sequence });
     }
 
     /// Requests the status of these tasks. An empty list means all tasks. The answers arrive as updates.
     ///
-    /// Name each task's agent. Otherwise a task that was never launched gets no answer while any agent is missing.
+    /// Name the agent of each task in its query. Otherwise, the master cannot answer for a task that was never launched
+    /// as long as any agent of the cluster is missing.
     pub fn reconcile(&mut self, queries: impl IntoIterator<Item = Query>) {
         self.calls.push(UserCall::Reconcile(queries.into_iter().collect()));
     }
 
     /// Sends bytes to an executor. The message arrives at most once.
     pub fn send_message(&mut self, agent: AgentId, executor: ExecutorId, data: Vec<u8>) {
-        // The driver ignores the answer to ticket 0.
+        // No caller waits for the result, so use ticket 0, whose answers the driver ignores.
         self.calls.push(UserCall::Ask { ticket: Ticket(0), question: Question::Message { agent, executor, data } });
     }
 
@@ -188,7 +193,7 @@ impl Context<'_> {
         self.calls.push(UserCall::Ask { ticket: Ticket(0), question: Question::ControlTask { agent, control } });
     }
 
-    /// Replaces the framework's description and the offers that it wants.
+    /// Replaces the framework's description, and its settings for which offers it wants.
     pub fn update_framework(&mut self, framework: FrameworkInfo, wants: Wants) {
         self.calls.push(UserCall::UpdateFramework { framework: Box::new(framework), wants });
     }
@@ -198,14 +203,15 @@ impl Context<'_> {
         self.timers.set(wait, token);
     }
 
-    /// Reads the clock of the timers. Only differences between its values have a meaning. In a test's world, this is
-    /// the simulated time.
+    /// Reads the clock that timers use. Only the differences between its values have a meaning. In a test with
+    /// `testing::World`, this is the simulated time.
     #[must_use]
     pub fn now(&self) -> Duration {
         self.timers.now().0
     }
 
-    /// Stops the driver. The framework stays registered and its tasks keep running until the failover timeout expires.
+    /// Stops the driver. The framework stays registered, and the framework's tasks keep running until the failover
+    /// timeout expires.
     pub fn stop(&mut self) {
         self.calls.push(UserCall::Stop);
     }

@@ -28,16 +28,18 @@ use tokio::{
 };
 use tonic::transport::Channel;
 
-/// The maximum number of inputs in a batch. The calls of a batch are merged, so larger batches need fewer calls.
+/// The maximum number of inputs that the driver handles in one batch. The scheduler's calls from one batch are merged,
+/// so larger batches lead to fewer calls to the master.
 const BATCH_MAX: usize = 256;
 /// How long the driver looks for a leader. This is shorter than the session's timeout for a subscription.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(8);
 /// The maximum number of queued inputs. When the queue is full, the driver stops reading the event stream.
 const INPUTS_MAX: usize = 1024;
-/// How long a batch pauses so that the runtime can send a KeepAlive.
+/// How long the driver pauses in the middle of a batch of events, so that the async runtime can send a KeepAlive.
 const KEEP_ALIVE_PAUSE: Duration = Duration::from_millis(10);
 
-/// The result of the search for the leader, with the subscription that waits for it.
+/// The result of a search for the leader, together with the subscription that the driver sends once the leader is
+/// found.
 struct LeaderLookup {
     stream: StreamId,
     subscribe: Box<Subscribe>,
@@ -81,8 +83,8 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         let is_named = config.by_name;
         let stored_id = config.framework.id.clone();
         if let (Some(id_store), Some(framework), Some(cluster)) = (&id_store, &config.framework.id, &config.cluster) {
-            // The incarnation is stored before any master sees it, so that the next scheduler always picks a higher
-            // one.
+            // Store the incarnation number before any master sees it, so that the next scheduler always picks a higher
+            // number.
             id_store.write(&Identity { framework: framework.clone(), cluster: cluster.clone(), incarnation }).await?;
         }
         let configured_masters: Vec<MasterAddress> =
@@ -110,7 +112,8 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         driver.handlers.stores_id = is_named || driver.id_store.is_some();
         let mut batch = vec![Input::Start];
         let mut command_batch = Vec::new();
-        // The loop reuses one timer. Unlike creating a timer, postponing one takes no lock and wakes no thread.
+        // The loop reuses one timer. Postponing an existing timer takes no lock and wakes no thread, whereas creating a
+        // new timer does.
         let mut timer = pin!(tokio::time::sleep_until(driver.started));
         loop {
             for command in command_batch.drain(..) {
@@ -146,7 +149,8 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         Moment { now, jitter_permille: (random % 1001) as u16 }
     }
 
-    /// Handles a batch of inputs and the scheduler's reactions. Returns the driver's result if the session has ended.
+    /// Handles a batch of inputs, and the calls that the scheduler makes in response. Returns the driver's result if
+    /// the session has ended.
     async fn handle_batch(&mut self, batch: impl Iterator<Item = Input>) -> Result<Option<Result<(), Error>>, Error> {
         let moment = self.moment();
         for input in batch {
@@ -207,7 +211,8 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         }
     }
 
-    /// Sends a KeepAlive if one is due. Otherwise a batch with many slow handlers would look like a dead scheduler.
+    /// Sends a KeepAlive if one is due. Otherwise, the master would take the scheduler for dead during a batch with
+    /// many slow handlers.
     async fn keep_alive(&mut self) {
         if !self.is_named {
             return;
@@ -215,14 +220,15 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         for effect in self.session.keep_alive(self.handlers.timers.now()) {
             if let Effect::Call { call, session, body } = effect {
                 self.call(call, session, body);
-                // On a single-threaded runtime, the call is only sent while the driver waits.
+                // A single-threaded runtime only sends the call while the driver is awaiting something, so sleep
+                // briefly.
                 tokio::time::sleep(KEEP_ALIVE_PAUSE).await;
             }
         }
     }
 
-    /// Starts to look for the leader, in order to open the stream there. `master` is a configured address or a known
-    /// leader.
+    /// Starts to look for the leader, so that the driver can open the event stream to the leader. `master` is either
+    /// one of the configured addresses or the address of a known leader.
     fn open(&mut self, stream: StreamId, master: &str, subscribe: Subscribe) {
         self.streams.clear();
         self.awaiting_leader = Some(stream);
@@ -254,7 +260,8 @@ impl<'a, S: Scheduler> Driver<'a, S> {
                     let client = transport::client(leader.channel.clone());
                     tokio::select! {
                         () = Box::pin(transport::forward_events(client, stream, *subscribe, inputs.clone())) => return,
-                        // A leader that froze or is cut off does not end its streams.
+                        // Also watch for a new leader, because a leader that has frozen or is cut off from the network
+                        // does not end its streams.
                         next = discovery.replaced(&leader) => StreamEnd::NotLeader(Some(next.address)),
                     }
                 }
@@ -265,7 +272,8 @@ impl<'a, S: Scheduler> Driver<'a, S> {
     }
 }
 
-/// Looks for the leader until the masters have elected one. The scheduler is notified of the first failure.
+/// Looks for the leader, and keeps retrying while the masters elect one. The scheduler is told about the first failed
+/// attempt.
 async fn find_leader(discovery: &Discovery, stream: StreamId, inputs: &mpsc::Sender<Input>) -> Result<Leader, String> {
     let mut retry = Retry::new(None);
     let mut is_notified = false;

@@ -3,14 +3,14 @@
 use crate::MasterAddress;
 use proffer_client::discovery::Election;
 
-/// The election at a ZooKeeper address. Returns `None` for the address of a master.
+/// Returns the leader election that a ZooKeeper address refers to. Returns `None` for the plain address of a master.
 #[cfg(feature = "zookeeper")]
 pub(crate) fn named_by(address: &MasterAddress) -> Option<Election> {
     use std::{
         sync::{Arc, OnceLock},
         time::Duration,
     };
-    /// After this long without a leader from ZooKeeper, the detector reports the reason.
+    /// If ZooKeeper has named no leader after this long, the lookup reports why no leader is known.
     const REPORT_AFTER: Duration = Duration::from_secs(2);
     let address: coordination::Address = address.as_str().parse().ok().filter(|_| address.is_elected())?;
     // The detector is created on first use, because it needs an async runtime, which may not exist yet.
@@ -21,7 +21,7 @@ pub(crate) fn named_by(address: &MasterAddress) -> Option<Election> {
     }))
 }
 
-/// Without the feature `zookeeper`, no address names an election.
+/// Always returns `None`, because ZooKeeper addresses are not supported without the feature `zookeeper`.
 #[cfg(not(feature = "zookeeper"))]
 pub(crate) const fn named_by(_: &MasterAddress) -> Option<Election> {
     None

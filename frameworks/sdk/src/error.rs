@@ -66,13 +66,13 @@ pub enum Error {
     /// The framework was torn down, or its failover timeout expired.
     #[error("the framework was removed: {0}")]
     Removed(String),
-    /// The master refused the subscription permanently, or a write of the stored state.
+    /// The master has refused the subscription permanently, or has refused a write to the framework's stored state.
     #[error("the master refused the scheduler")]
     Refused(#[source] Refusal),
     /// No master confirmed the teardown in time.
     #[error("the teardown was not confirmed: {0}")]
     TeardownUnconfirmed(String),
-    /// The scheduler stopped before a master confirmed its last changes of the stored state.
+    /// The scheduler stopped before a master confirmed the scheduler's last changes to the framework's stored state.
     #[error("no master confirmed the last changes of the stored state, so they may be lost")]
     StateUnconfirmed,
     /// The driver has stopped.

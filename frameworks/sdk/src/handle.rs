@@ -33,7 +33,8 @@ impl Handle {
         (Self { commands, superseded_by: Arc::default() }, receiver)
     }
 
-    /// If the master refused this scheduler because another one has taken over, returns the other one's incarnation.
+    /// If the master refused this scheduler because another scheduler has taken over, returns the incarnation number of
+    /// that other scheduler.
     #[must_use]
     pub fn superseded_by(&self) -> Option<u64> {
         self.superseded_by.get().copied()
@@ -49,7 +50,7 @@ impl Handle {
 
     /// Makes the driver call [`crate::Scheduler::woken`] soon. The driver may merge several wake-ups into one.
     pub fn wake(&self) {
-        // A full queue wakes the driver as well.
+        // If the queue is full, the wake-up is dropped. That does no harm, because the queued commands wake the driver.
         let _ = self.commands.try_send(Command::Wake);
     }
 
@@ -72,7 +73,8 @@ impl Handle {
         }
     }
 
-    /// Sends bytes to an executor, and returns whether its agent was connected. The message arrives at most once.
+    /// Sends bytes to an executor, and returns whether the executor's agent was connected to the master. The message
+    /// arrives at most once.
     ///
     /// # Errors
     /// The master refused, the call was lost, or the driver has stopped.
@@ -81,8 +83,9 @@ impl Handle {
         Ok(matches!(reply, Reply::Sent(true)))
     }
 
-    /// Shuts a custom executor down with its tasks, and returns whether its agent was connected. The driver calls
-    /// [`crate::Scheduler::failure`] when the executor has ended. The next launch starts it again.
+    /// Shuts a custom executor down and stops its tasks. Returns whether the executor's agent was connected to the
+    /// master. The driver calls [`crate::Scheduler::failure`] when the executor has ended. The next launch that names
+    /// the executor starts it again.
     ///
     /// # Errors
     /// The master or the agent is older than 0.5, the call was lost, or the driver has stopped.
@@ -91,9 +94,9 @@ impl Handle {
         Ok(matches!(reply, Reply::Sent(true)))
     }
 
-    /// Reserves an agent's resources for one of the framework's roles. The resources must be free or on offer to this
-    /// framework. They then arrive in new offers, marked with the reservation's id. If the id exists, this updates that
-    /// reservation.
+    /// Reserves an agent's resources for one of the framework's roles. The resources must be free, or currently offered
+    /// to this framework. The reserved resources then arrive in new offers, marked with the reservation's id. If the
+    /// agent already has a reservation with this id, the call updates that reservation.
     ///
     /// # Errors
     /// The master refused, or the driver has stopped.
@@ -101,7 +104,8 @@ impl Handle {
         self.ask(Question::Reserve { agent, reservation: Box::new(reservation) }).await.map(drop)
     }
 
-    /// Destroys a volume with its data. The rest of its reservation stays.
+    /// Destroys a persistent volume and removes its data. The other resources of the volume's reservation stay
+    /// reserved.
     ///
     /// # Errors
     /// The master refused, for example because a task uses the volume, or the driver has stopped.
@@ -109,8 +113,8 @@ impl Handle {
         self.ask(Question::DestroyVolume { agent, volume }).await.map(drop)
     }
 
-    /// Returns when all changes of the [`crate::State`] so far are stored. Wait for this before you tell a client that
-    /// its request is safe.
+    /// Waits until the master has stored all changes that the scheduler has made to the [`crate::State`] so far. Wait
+    /// for this before you tell a client that the client's request is safely stored.
     ///
     /// # Errors
     /// The driver has stopped, so the changes may be lost.
@@ -126,7 +130,8 @@ impl Handle {
         self.ask(Question::Unreserve { agent, reservation }).await.map(drop)
     }
 
-    /// Stops the driver. The framework stays registered and its tasks keep running until the failover timeout expires.
+    /// Stops the driver. The framework stays registered, and the framework's tasks keep running until the failover
+    /// timeout expires.
     ///
     /// # Errors
     /// The driver has stopped already.

@@ -1,4 +1,5 @@
-//! Calls a scheduler's handlers and collects their calls. Nothing here does I/O, so a test's world uses it too.
+//! Calls a scheduler's handlers, and collects the calls that the handlers make. This module does no I/O, so the
+//! simulated cluster in `testing` uses it too.
 
 use crate::{
     Context, Error, Handle, Scheduler, State,
@@ -10,10 +11,11 @@ use proto_types::{SchedulerEvent, TaskId, scheduling::Reply, time::Monotonic};
 use std::collections::HashMap;
 use tokio::sync::oneshot;
 
-/// The ticket with which a [`crate::TaskQueue`] asks whether its next task can ever run.
+/// The reserved request id with which a [`crate::TaskQueue`] asks the master whether the next queued task can ever run.
 pub(crate) const QUEUE_TICKET: Ticket = Ticket(u64::MAX);
 
-/// The tickets of a [`Context`]'s calls whose refusals go to [`Scheduler::refused`].
+/// The reserved request ids for calls that a handler makes through its [`Context`]. If the master refuses such a call,
+/// the driver passes the refusal to [`Scheduler::refused`].
 pub(crate) const RESERVE_TICKET: Ticket = Ticket(u64::MAX - 1);
 pub(crate) const UNRESERVE_TICKET: Ticket = Ticket(u64::MAX - 2);
 pub(crate) const SHUTDOWN_TICKET: Ticket = Ticket(u64::MAX - 3);
@@ -23,19 +25,21 @@ pub(crate) const DESTROY_TICKET: Ticket = Ticket(u64::MAX - 4);
 pub(crate) struct Handlers {
     pub(crate) handle: Handle,
     pub(crate) timers: Timers,
-    /// Whether the next scheduler can take over the framework.
+    /// Whether the framework's id or name outlasts this process, so that the next scheduler can take over the
+    /// framework.
     pub(crate) stores_id: bool,
-    /// The masters' addresses, for messages.
+    /// The masters' addresses, for use in error messages.
     masters: String,
-    /// Whether the scheduler is subscribed, according to the last event that it got.
+    /// Whether the scheduler is subscribed, according to the last event that the scheduler got.
     subscribed: bool,
-    /// Whether the scheduler got an event or a timer since the last [`Scheduler::after_events`].
+    /// Whether the driver has passed an event or an expired timer to the scheduler since the last call of
+    /// [`Scheduler::after_events`].
     has_delivered: bool,
     calls: Vec<UserCall>,
     state: Option<State>,
     answers: HashMap<Ticket, oneshot::Sender<Result<Reply, Unanswered>>>,
     next_ticket: u64,
-    /// The task that [`QUEUE_TICKET`] asks about.
+    /// The queued task about which a task queue last asked the master, in a request with [`QUEUE_TICKET`].
     queue_head: Option<TaskId>,
     queues: crate::queues::Queues,
 }
@@ -68,7 +72,8 @@ impl Handlers {
         self.calls.is_empty() && !self.has_delivered
     }
 
-    /// Passes the collected calls to the session, and tells it that the scheduler has handled all events.
+    /// Passes the scheduler's collected calls to the session, and tells the session that the scheduler has handled all
+    /// events.
     pub(crate) fn finish_batch(
         &mut self,
         scheduler: &mut impl Scheduler,
@@ -112,7 +117,7 @@ impl Handlers {
 
     pub(crate) fn answer(&mut self, scheduler: &mut impl Scheduler, ticket: Ticket, result: Result<Reply, Unanswered>) {
         if let Some(answer) = self.answers.remove(&ticket) {
-            // The caller may have stopped waiting.
+            // Ignore a failure to send, because the caller may have stopped waiting for the answer.
             let _ = answer.send(result);
             return;
         }

@@ -1,4 +1,4 @@
-//! Stores a framework's identity for its next scheduler, in a file or in ZooKeeper.
+//! Stores a framework's id in a file or in ZooKeeper, so that the framework's next scheduler can take over.
 
 use crate::Error;
 use proffer_proto::storage::v1;
@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The format that this version writes, and the highest it reads.
+/// The format number that this version writes. It is also the highest format that this version reads.
 const FORMAT: u32 = 1;
 
 /// The ids that a scheduler needs to take over a framework.
@@ -18,7 +18,7 @@ const FORMAT: u32 = 1;
 pub(crate) struct Identity {
     pub(crate) framework: FrameworkId,
     pub(crate) cluster: ClusterId,
-    /// The incarnation of the last scheduler.
+    /// The incarnation number of the framework's most recent scheduler.
     pub(crate) incarnation: u64,
 }
 
@@ -31,7 +31,8 @@ pub(crate) enum IdStore {
 }
 
 impl IdStore {
-    /// Reads the identity from ZooKeeper. Returns `None` for a file, because the builder has already read it.
+    /// Reads the identity from ZooKeeper. Returns `None` if the identity is stored in a file, because the builder has
+    /// already read the file.
     pub(crate) async fn read_remote(&self) -> Result<Option<Identity>, Error> {
         match self {
             Self::File(_) => Ok(None),
@@ -51,7 +52,8 @@ impl IdStore {
 
     pub(crate) async fn remove(&self, own: Option<&FrameworkId>) -> Result<(), Error> {
         match self {
-            // A scheduler that was suspended for long may find the file of a later framework.
+            // Keep the file if it holds the id of another framework. That can happen if this scheduler was suspended
+            // for a long time, and a new framework has written the file since then.
             Self::File(file) if file.read()?.zip(own).is_some_and(|(found, own)| found.framework != *own) => Ok(()),
             Self::File(file) => file.remove(),
             #[cfg(feature = "zookeeper")]
@@ -133,7 +135,7 @@ fn decode(bytes: &[u8]) -> Result<Identity, String> {
     Ok(Identity { framework, cluster, incarnation: stored.incarnation })
 }
 
-/// Replaces a file atomically, so that a reader sees either the old content or the new one.
+/// Replaces a file atomically, so that a reader sees either the old content or the new content.
 fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let mut name = path.file_name().unwrap_or_default().to_os_string();

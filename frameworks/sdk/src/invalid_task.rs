@@ -14,13 +14,13 @@ pub enum InvalidTask {
         #[source]
         source: InvalidId,
     },
-    /// An amount is negative, not a number, too large or implausibly small. If `value` is empty, the task has no
-    /// command.
+    /// An amount is negative, not a number, too large or implausibly small. This variant also reports that the task has
+    /// no command. In that case, `value` is empty.
     #[error("{}", amount_message(.name, .value))]
     Amount {
         /// The name of the resource or field.
         name: &'static str,
-        /// The amount. The reason follows in parentheses unless it is obvious.
+        /// The invalid amount. Unless the mistake is obvious, an explanation follows in parentheses.
         value: String,
     },
     /// A port range ends before it begins.

@@ -1,9 +1,9 @@
 //! Write a scheduler for Proffer.
 //!
-//! Implement [`Scheduler`] and run it. The driver subscribes, finds the leader, reconnects after failures,
-//! acknowledges updates and reconciles tasks. Your code sees offers and updates in order, and makes calls through its
-//! [`Context`]. A running scheduler sees each offer and each update once. After a failover, the new scheduler may get
-//! an update that the old one has already seen.
+//! Implement [`Scheduler`] and run it. The driver subscribes, finds the leader, reconnects after failures, acknowledges
+//! updates and reconciles tasks. Your code sees offers and updates in order, and makes calls through a [`Context`]. A
+//! running scheduler sees each offer and each update once. After a failover, the new scheduler may get an update that
+//! the old scheduler has already seen.
 //!
 //! This complete framework runs three tasks and exits:
 //!
@@ -11,8 +11,8 @@
 #![doc = include_str!("../examples/hello.rs")]
 //! ```
 //!
-//! The crate `framework-core` implements the protocol. This crate adds the connection, the clock and the id file.
-//! Use [`executor`] to write a custom executor, and [`operator`] to write tools.
+//! The crate `framework-core` implements the protocol. This crate adds the network connection, the clock, and the file
+//! that stores the framework's id. Use [`executor`] to write a custom executor, and [`operator`] to write tools.
 
 #![warn(missing_docs)]
 
@@ -81,10 +81,10 @@ pub use proto_types::{
     time::Wall,
 };
 
-// Version 0.2 used this name.
+// This alias lets code that uses the name from release 0.2 still compile.
 #[doc(hidden)]
 pub use ErrorChain as Trouble;
 
-// Version 0.4 exported this type.
+// Release 0.4 exported this type, so the export stays for compatibility.
 #[doc(hidden)]
 pub use framework_core::Chains;

@@ -1,4 +1,4 @@
-//! Finds the login of this process.
+//! Finds the Unix user, group and umask of this process.
 
 use nix::{
     sys::stat::{Mode, umask},
@@ -13,10 +13,11 @@ pub fn own_login() -> Login {
     static OWN: LazyLock<Login> = LazyLock::new(|| {
         let uid = Uid::effective();
         let gid = Gid::effective();
-        // The group only counts if it differs from the user's primary group. In many containers, the user has no
-        // account to compare with.
+        // Only report the process's group if it differs from the user's primary group. In many containers, the user has
+        // no account, so there is no primary group to compare with, and no group is reported.
         let is_chosen = User::from_uid(uid).ok().flatten().is_some_and(|user| user.gid != gid);
-        // Setting the umask is the only portable way to read it. Other threads get a strict one meanwhile.
+        // Setting the umask is the only portable way to read it. Until the next line restores the old value, other
+        // threads see a strict umask.
         let mask = umask(Mode::S_IRWXG | Mode::S_IRWXO);
         umask(mask);
         #[cfg_attr(target_os = "linux", expect(clippy::useless_conversion, reason = "a mode has 16 bits on macOS"))]

@@ -1,4 +1,4 @@
-//! The file of a [`crate::TaskQueue`].
+//! The file in which a [`crate::TaskQueue`] stores its tasks.
 //!
 //! Each line is a record whose fields are separated by tabs. An empty line ends each write, so that the reader can
 //! ignore a write that a crash interrupted.
@@ -22,7 +22,7 @@ use std::{
 
 const HEADER: &str = "proffer-queue\t1\n";
 
-/// Collects records until [`Self::write`].
+/// The open file of a task queue. New records are collected in memory until [`Self::write`] appends them to the file.
 #[derive(Debug)]
 pub(crate) struct QueueFile {
     path: PathBuf,
@@ -37,29 +37,29 @@ pub(crate) struct QueueFile {
 /// The content of a queue's file.
 #[derive(Default)]
 pub(crate) struct Stored {
-    /// The tasks in the order in which they were pushed. An ended task is `None`.
+    /// The tasks in the order in which they were pushed. The entry of an ended task is `None`.
     pub(crate) tasks: Vec<Option<StoredTask>>,
     pub(crate) launches: HashSet<TaskId>,
     positions: HashMap<TaskId, usize>,
 }
 
 pub(crate) struct StoredTask {
-    /// The task is not validated yet, because a queue also accepts invalid tasks.
+    /// The task's description. It has not been validated yet, because a queue also accepts invalid tasks.
     pub(crate) task: v1::TaskInfo,
     pub(crate) launches: u32,
-    /// The id and the agent of the task's last launch. It is `None` while the task waits.
+    /// The task id and the agent that the task's last launch used. This is `None` while the task waits for an offer.
     pub(crate) launch: Option<(TaskId, AgentId)>,
     pub(crate) follows: Option<TaskId>,
 }
 
-/// The id of a task's launch with this number. Each launch after an accepted one needs a new id. Returns `None` if the
-/// id would be too long.
+/// The task id to use when a task is launched for the `launches`-th time. Once the master has accepted a launch, the
+/// next launch of the same task needs a new id. Returns `None` if that id would be too long.
 pub(crate) fn launch_id(task: &TaskId, launches: u32) -> Option<TaskId> {
     if launches == 1 { Some(task.clone()) } else { TaskId::new(format!("{task}.launch-{launches}")).ok() }
 }
 
-/// Locks the file against other processes. A second scheduler would supersede the first one, and then fail because it
-/// has missed that one's last records.
+/// Locks the file against other processes. Without the lock, a second scheduler would take over from the first
+/// scheduler, and would then fail, because it has not read the last records that the first scheduler wrote.
 fn lock(file: &File, path: &Path) -> io::Result<()> {
     let whole =
         libc::flock { l_type: libc::F_WRLCK as _, l_whence: libc::SEEK_SET as _, l_start: 0, l_len: 0, l_pid: 0 };
@@ -68,7 +68,8 @@ fn lock(file: &File, path: &Path) -> io::Result<()> {
             let why = format!("another scheduler uses {}; stop that one first", path.display());
             Err(io::Error::new(io::ErrorKind::WouldBlock, why))
         }
-        // Some file systems have no locks. Each write still notices another writer.
+        // Some file systems have no locks, so carry on without the lock. Each write still checks whether another
+        // process has changed the file.
         _ => Ok(()),
     }
 }
@@ -104,7 +105,7 @@ impl Stored {
 }
 
 impl QueueFile {
-    /// Opens, locks and reads the file. It creates the file if necessary.
+    /// Opens, locks and reads the file. The file is created if it does not exist.
     pub(crate) fn open(path: &Path) -> io::Result<(Self, Stored)> {
         let path = std::path::absolute(path)?;
         let mut file =
@@ -131,7 +132,7 @@ impl QueueFile {
         &self.path
     }
 
-    /// Records a task unless its id was pushed before. Returns whether the id is new.
+    /// Records a task, unless a task with the same id was pushed before. Returns whether the id is new.
     pub(crate) fn push(&mut self, task: &TaskInfo) -> bool {
         let is_new = self.ids.insert(task.id.clone());
         if is_new {

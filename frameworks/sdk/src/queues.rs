@@ -1,9 +1,10 @@
-//! Combines the demands of all [`crate::TaskQueue`]s of one scheduler, because they share its demands and offers.
+//! Combines the demands of all [`crate::TaskQueue`]s of one scheduler. The scheduler has only one list of demands and
+//! one stream of offers, so its queues must share both.
 
 use crate::{Context, Demand, Resources};
 use std::sync::{Arc, Weak};
 
-/// The size of a queue's next task, and how many tasks of that size wait.
+/// The resources that a queue's next task needs, and the number of waiting tasks that need the same resources.
 type Waiting = (Resources, usize);
 
 #[derive(Debug, Default)]
@@ -11,13 +12,14 @@ pub(crate) struct Queues {
     /// The queues and their waiting tasks. The weak pointer shows when a queue was dropped.
     members: Vec<(Weak<()>, Option<Waiting>)>,
     is_suppressed: bool,
-    /// Whether the scheduler has tasks outside its queues. It needs offers to replace them.
+    /// Whether the scheduler also has tasks that belong to none of its queues. If so, offers are never suppressed,
+    /// because the scheduler may need offers to replace these tasks.
     pub(crate) has_other_tasks: bool,
 }
 
 impl Context<'_> {
-    /// Records one queue's waiting tasks, and sets the demands of all queues. Offers are suppressed while none are
-    /// needed.
+    /// Records the tasks that wait in one queue, and then sets the scheduler's demands for all queues together. Also
+    /// suppresses offers while the scheduler needs no offers.
     pub(crate) fn update_demands(&mut self, queue: &Arc<()>, waiting: Option<Waiting>) {
         let members = &mut self.queues.members;
         let own = Arc::downgrade(queue);

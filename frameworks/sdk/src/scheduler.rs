@@ -6,31 +6,34 @@ use proto_types::{
     scheduling::Refusal,
 };
 
-/// The handlers of a scheduler. They react to offers and status updates.
+/// The handlers with which a scheduler reacts to offers and status updates.
 ///
-/// The driver calls one handler at a time. A handler makes calls through its [`Context`] and must not block. Run slow
-/// work in a separate async task, and give it a [`crate::Handle`]. When a handler returns, the driver sends its calls
-/// together. Only then does the driver acknowledge the updates that the handler received.
+/// The driver calls one handler at a time. A handler makes calls through its [`Context`], and must not block. Run slow
+/// work in a separate async task, and give that task a [`crate::Handle`]. When a handler returns, the driver sends the
+/// handler's calls together. Only then does the driver acknowledge the updates that the handler received.
 #[expect(unused_variables, reason = "the names of parameters without a use are documentation here")]
 pub trait Scheduler: Send {
-    /// The scheduler is subscribed. Unless `resumed` is true, all earlier offers were rescinded, and the driver
-    /// reconciles all tasks. Any changes arrive as updates. A named framework has its [`Context::state`] from here on.
+    /// The scheduler is subscribed. If `resumed` is false, all earlier offers were rescinded, and the driver reconciles
+    /// all tasks. Any changes of the tasks' states arrive as updates. From this call on, a named framework can use
+    /// [`Context::state`].
     fn subscribed(&mut self, context: &mut Context<'_>, framework: &FrameworkId, resumed: bool) {}
 
-    /// The reconciliation is complete. The scheduler has the state of every task that the master knows, and of every
-    /// task that it asked about in [`Scheduler::subscribed`]. A new leader first waits for its agents. The driver calls
-    /// this once after each subscription that was not resumed. Decide here which tasks to replace or to stop.
+    /// The reconciliation is complete. The scheduler now has the state of every task that the master knows, and of
+    /// every task that the scheduler asked about in [`Scheduler::subscribed`]. After a change of leader, this only
+    /// happens once the new leader has finished waiting for agents to reconnect. The driver calls this handler once
+    /// after each subscription that was not resumed. Decide here which tasks to replace or to stop.
     fn reconciled(&mut self, context: &mut Context<'_>) {}
 
-    /// Another scheduler of the named framework is active. [`Scheduler::subscribed`] follows when this one takes over. By
-    /// default, this logs that it waits.
+    /// Another scheduler of the named framework is active, so this scheduler waits as a standby. The driver calls
+    /// [`Scheduler::subscribed`] when this scheduler takes over. By default, this handler logs that the scheduler is
+    /// waiting.
     fn standby(&mut self, context: &mut Context<'_>, framework: &FrameworkId) {
         warn(&format!("another scheduler of framework {framework} is active; waiting as a standby"));
     }
 
     /// The subscription broke, or no master answers. The driver keeps retrying. It calls this handler at once, and then
-    /// every 15 seconds until it is subscribed. By default, this logs the reason, or prints it if logging is not set
-    /// up.
+    /// every 15 seconds until the scheduler is subscribed again. By default, this handler logs the reason, or prints
+    /// the reason if logging is not set up.
     fn disconnected(&mut self, context: &mut Context<'_>, message: &str) {
         warn(&format!("not connected to a master: {message}"));
     }
@@ -38,27 +41,30 @@ pub trait Scheduler: Send {
     /// New offers have arrived. If you neither accept nor decline an offer, you hold it until the master rescinds it.
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>);
 
-    /// Gives details of some offers in the next call of [`Scheduler::offers`]: resources that the master kept for a
-    /// demand, time limits and running executors.
+    /// Gives details about some of the offers that the next call of [`Scheduler::offers`] will deliver. The details
+    /// name the resources that the master has held back for a demand, any time limit for tasks, and the executors that
+    /// already run on the agent.
     fn offer_details(&mut self, context: &mut Context<'_>, details: Vec<OfferDetails>) {}
 
-    /// The master asks the scheduler to end these tasks as soon as that loses no work. The list replaces the previous
-    /// one. The driver only calls this after [`Context::release_on_request`].
+    /// The master asks the scheduler to end these tasks as soon as the scheduler can do so without losing work. The
+    /// list replaces the list of the previous call. The driver only calls this handler if the scheduler has called
+    /// [`Context::release_on_request`].
     fn release(&mut self, context: &mut Context<'_>, requests: Vec<ReleaseRequest>) {}
 
-    /// The master of this subscription is older than 0.4, so [`Context::set_demands`] has no effect.
+    /// The current master is older than release 0.4, so [`Context::set_demands`] has no effect.
     fn demands_unsupported(&mut self, context: &mut Context<'_>) {}
 
     /// These offers are no longer valid.
     fn rescinded(&mut self, context: &mut Context<'_>, offers: Vec<OfferId>) {}
 
     /// A status update has arrived. No update follows a terminal state. A running scheduler sees each update once.
-    /// After a failover, the new scheduler gets the updates that the old one had not acknowledged, even if the old one
-    /// had seen them.
+    /// After a failover, the new scheduler gets the updates that the old scheduler had not acknowledged, even if the
+    /// old scheduler had already seen them.
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus);
 
-    /// A task was not launched, and its offer is no longer valid. This also happens if the leader changed during the
-    /// launch, and neither the new leader nor the agent has a record of the task. By default, this logs the reason.
+    /// A task was not launched, and the offer that the launch used is no longer valid. The driver also calls this
+    /// handler if the leader changed during the launch, and neither the new leader nor the agent has a record of the
+    /// task. By default, this handler logs the reason.
     fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
         let field = if rejection.field.is_empty() { String::new() } else { format!("{}: ", rejection.field) };
         warn(&format!("task {task} was not launched: {field}{}", rejection.message));
@@ -67,20 +73,22 @@ pub trait Scheduler: Send {
     /// A message from an executor has arrived.
     fn message(&mut self, context: &mut Context<'_>, agent: AgentId, executor: ExecutorId, data: Vec<u8>) {}
 
-    /// An agent or one of its executors is lost. Its tasks get separate updates.
+    /// An agent or one of its executors is lost. The scheduler gets a separate status update for each affected task.
     fn failure(&mut self, context: &mut Context<'_>, agent: AgentId, executor: Option<ExecutorId>, message: &str) {}
 
-    /// Drains or maintenance of agents have changed, or an agent with this framework's tasks may have a new hostname or
-    /// new attributes. The driver only calls this with [`crate::Builder::drain_policy`].
+    /// The drains or the maintenance of agents have changed, or an agent that runs this framework's tasks may have a
+    /// new hostname or new attributes. The driver only calls this handler if you have chosen a policy other than the
+    /// default with [`crate::Builder::drain_policy`].
     fn agent_notices(&mut self, context: &mut Context<'_>, notices: AgentNotices) {}
 
-    /// The master refused a whole call. Unless it is a conflict, this indicates a bug in the scheduler.
+    /// The master refused a whole call. Unless the refusal is a conflict, it indicates a bug in the scheduler.
     fn refused(&mut self, context: &mut Context<'_>, call: &'static str, refusal: Refusal) {
         warn(&format!("the master refused the call {call}: {refusal}"));
     }
 
-    /// All events, timers and wake-ups of a batch are handled. Use this for work that costs the same for one event as
-    /// for many, such as storing changes. The driver sends calls and acknowledgements only afterwards.
+    /// The scheduler has handled all events, timers and wake-ups of a batch. Use this handler for work that costs the
+    /// same for one event as for many, such as storing changes. The driver only sends the batch's calls and
+    /// acknowledgements after this handler has returned.
     fn after_events(&mut self, context: &mut Context<'_>) {}
 
     /// A timer from [`Context::after`] has expired.

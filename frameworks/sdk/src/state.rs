@@ -1,13 +1,14 @@
-//! A scheduler's copy of its framework's stored state.
+//! A scheduler's local copy of the state that the master stores for the framework.
 
 use proto_types::stored_state::{Changes, Entries};
 use std::{ops::Bound, sync::Arc};
 
 /// The keys and values that the master stores for a [named](crate::Builder::named) framework.
 ///
-/// Reads are local, and show your changes at once. The master stores the changes of one batch of events together,
-/// before the driver sends any call or acknowledgement of that batch. If the master refuses the changes, the driver
-/// sends nothing of the batch, and [`crate::Framework::run`] returns the refusal.
+/// Reads are local, and show your changes at once. The master stores all changes from one batch of events together. The
+/// driver only sends the calls and acknowledgements of that batch after the changes are stored. If the master refuses
+/// the changes, the driver sends none of these calls and acknowledgements, and [`crate::Framework::run`] returns the
+/// refusal.
 ///
 /// A key has 1 to 256 bytes, and a value at most 512 KiB. The whole state is limited to [`State::BYTES_MAX`].
 #[derive(Debug)]
@@ -30,13 +31,13 @@ impl State {
         self.entries.values().get(key).map(Arc::as_ref)
     }
 
-    /// The keys that begin with this text and their values, in the order of the keys.
+    /// The entries whose keys begin with `prefix`, sorted by key.
     pub fn with_prefix<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a [u8])> {
         let later = self.entries.values().range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
         later.take_while(move |(key, _)| key.starts_with(prefix)).map(|(key, value)| (key.as_str(), value.as_ref()))
     }
 
-    /// Sets a key. If it has this value already, nothing is written.
+    /// Sets the value of a key. If the key already has this value, nothing is written.
     pub fn put(&mut self, key: &str, value: impl AsRef<[u8]>) {
         self.set(key, Some(value.as_ref()));
     }

@@ -73,7 +73,7 @@ pub fn task(id: impl Into<String>) -> TaskBuilder {
 }
 
 impl TaskBuilder {
-    /// Sets the task's display name. Default: its id.
+    /// Sets the task's display name. Default: the task's id.
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.name = Some(name.into());
@@ -99,8 +99,8 @@ impl TaskBuilder {
         self
     }
 
-    /// Sets an environment variable. Methods such as [`Self::keep_output`] override the variable that older versions
-    /// used for the same setting.
+    /// Sets an environment variable. Older versions used variables for some settings that now have methods, such as
+    /// [`Self::keep_output`]. If you use both the method and the variable, the method wins.
     #[must_use]
     pub fn env(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.command.environment.insert(name.into(), value.into());
@@ -114,7 +114,8 @@ impl TaskBuilder {
         self
     }
 
-    /// Sets the working directory. It is relative to the sandbox, or an absolute path in a container.
+    /// Sets the working directory. For a plain process, the path is relative to the sandbox. For a container, the path
+    /// is absolute.
     #[must_use]
     pub fn working_directory(mut self, directory: impl Into<String>) -> Self {
         self.command.working_directory = Some(directory.into());
@@ -128,8 +129,8 @@ impl TaskBuilder {
         self
     }
 
-    /// Mounts a persistent volume at a path, which is absolute or in the sandbox. The volume must be among the task's
-    /// [resources](Self::resources), or those of its group.
+    /// Mounts a persistent volume at `path`, which is absolute or relative to the sandbox. The volume must be among
+    /// this task's [resources](Self::resources), or among the resources of another task in the same group.
     #[must_use]
     pub fn persistent_volume(self, volume: VolumeId, path: impl Into<String>) -> Self {
         self.directory(Directory { source: DirectorySource::Volume(volume), path: path.into(), read_only: false })
@@ -200,8 +201,8 @@ impl TaskBuilder {
         self.probe(probe, interval)
     }
 
-    /// Sets a health check that sends a GET request for this path to 127.0.0.1 at this interval. The task is healthy
-    /// while the status is 200 to 399.
+    /// Sets a health check that sends a GET request for `path` to 127.0.0.1 once per `interval`. The task is healthy
+    /// while the HTTP status is between 200 and 399.
     #[must_use]
     pub fn healthy_over_http(self, port: u16, path: impl Into<String>, interval: Duration) -> Self {
         self.probe(Probe::Http { scheme: "http".to_owned(), port, path: path.into() }, interval)
@@ -242,7 +243,7 @@ impl TaskBuilder {
         self
     }
 
-    /// Sets a time limit. After it, the agent kills the task and reports it as failed.
+    /// Sets a time limit. If the task runs for longer, the agent kills the task and reports it as failed.
     #[must_use]
     pub fn max_completion_time(mut self, time: Duration) -> Self {
         self.max_completion_time = Some(time);
@@ -256,49 +257,51 @@ impl TaskBuilder {
         self
     }
 
-    /// Makes this task a successor of `first`, which must come earlier in the same launch and have the same resources.
-    /// The task waits on the agent, and takes over these resources when `first` and its earlier successors have ended.
-    /// If that takes more than one second, the task becomes DROPPED.
+    /// Makes this task a successor of `first`. The task `first` must come earlier in the same launch, and must have the
+    /// same resources. This task waits on the agent until `first` and the earlier successors of `first` have ended, and
+    /// then takes over their resources. If the wait takes more than one second, this task becomes DROPPED.
     #[must_use]
     pub fn successor_of(self, first: &TaskId) -> Self {
         self.label(SUCCESSOR_OF, first.as_str())
     }
 
-    /// Pins the task to one core per CPU. No other pinned task gets these cores. The task must request a whole number
-    /// of CPUs, or all CPUs of its agent. Default: the task runs on all cores.
+    /// Pins the task to one core for each CPU that it requests. No other pinned task gets these cores. The task must
+    /// request a whole number of CPUs, or all CPUs of its agent. Default: the task runs on all cores.
     #[must_use]
     pub fn exclusive_cores(mut self) -> Self {
         self.exclusive_cores = true;
         self
     }
 
-    /// Requests the task's CPU time and peak memory. [`TaskStatus::usage`](crate::TaskStatus::usage) of its terminal
-    /// update returns them. Default: they are not reported.
+    /// Requests a report of the task's CPU time and peak memory. Read the report with
+    /// [`TaskStatus::usage`](crate::TaskStatus::usage) from the task's terminal update. Default: no report.
     #[must_use]
     pub fn report_usage(mut self) -> Self {
         self.report_usage = true;
         self
     }
 
-    /// Requests the task's output. If it is small, [`TaskStatus::output`](crate::TaskStatus::output) of its terminal
-    /// update returns it. Default: the output is only in the sandbox.
+    /// Requests the task's output. If the output is small, you can read it with
+    /// [`TaskStatus::output`](crate::TaskStatus::output) from the task's terminal update. Default: the output is only
+    /// in the sandbox.
     #[must_use]
     pub fn report_output(mut self) -> Self {
         self.report_output = true;
         self
     }
 
-    /// If the task is a process under a user's account, it gets that account's home directory, and the group and umask
-    /// of this login. See [`own_login`](crate::own_login). Default: the sandbox as its home, the account's own group,
-    /// and umask 022.
+    /// Runs the task as if it were started from this login session. This only applies to a plain process that runs
+    /// under a user's Unix account. The task then gets that account's home directory, and the group and umask from
+    /// `login`. See [`own_login`](crate::own_login). Default: the task's home is the sandbox, its group is the
+    /// account's primary group, and its umask is 022.
     #[must_use]
     pub fn login(mut self, login: Login) -> Self {
         self.login = Some(login);
         self
     }
 
-    /// Gives a task without a container its own IPC namespace and `/dev/shm`. The agent must run as root. Default: the
-    /// task shares both with the agent's machine.
+    /// Gives a task that runs without a container a private IPC namespace and a private `/dev/shm`. The agent must run
+    /// as root. Default: the task shares the namespace and `/dev/shm` with the agent's machine.
     #[must_use]
     pub fn private_ipc(mut self, ipc: PrivateIpc) -> Self {
         self.private_ipc = Some(ipc);
@@ -313,8 +316,8 @@ impl TaskBuilder {
         self
     }
 
-    /// Makes the master keep the task's resources for a replacement, for up to this long after the task ends. The
-    /// maximum is 10 minutes. Default: the resources are freed at once.
+    /// Makes the master hold the task's resources back for a replacement task, for up to this long after the task ends.
+    /// The maximum is 10 minutes. Default: the resources are freed at once.
     #[must_use]
     pub fn keep_place(mut self, time: Duration) -> Self {
         if time > TaskOptions::KEEP_PLACE_MAX {
@@ -325,31 +328,33 @@ impl TaskBuilder {
         self
     }
 
-    /// Names the demand that the task serves. Whatever its size, the task then only uses up the resources that the
-    /// master has kept for that demand. Default: the master picks the demand by the task's size.
+    /// Names the demand with which the scheduler told the master that this task was waiting. The launch then only
+    /// counts against the resources that the master has held back for that demand, whatever the task's size is.
+    /// Default: the master picks a demand by the task's size.
     #[must_use]
     pub fn demand_id(mut self, id: impl Into<String>) -> Self {
         self.demand_id = Some(id.into());
         self
     }
 
-    /// Sets the maximum number of CPUs that the task may use. The limit must not be below its request. Default: all
-    /// idle CPUs.
+    /// Sets the maximum number of CPUs that the task may use. The limit must not be below the number of CPUs that the
+    /// task requests. Default: all idle CPUs.
     #[must_use]
     pub fn cpus_limit(mut self, cpus: f64) -> Self {
         self.limits.cpus = self.limit("cpus_limit", cpus);
         self
     }
 
-    /// Lets the task use more MiB than it requests; [`f64::INFINITY`] is unlimited. If the machine runs out of memory,
-    /// such tasks are killed first. Default: its request is its limit.
+    /// Sets a memory limit in MiB, so that the task may use more memory than it requests. [`f64::INFINITY`] means
+    /// unlimited. If the machine runs out of memory, such tasks are killed first. Default: the task may use only the
+    /// memory that it requests.
     #[must_use]
     pub fn mem_limit(mut self, mebibytes: f64) -> Self {
         self.limits.mem = self.limit("mem_limit", mebibytes);
         self
     }
 
-    /// Names the user for whom the framework runs the task. That user may see it and read its files.
+    /// Names the user for whom the framework runs the task. That user may see the task and read the task's files.
     #[must_use]
     pub fn owner(self, user: impl Into<String>) -> Self {
         self.label(OWNER_LABEL, user)

@@ -1,4 +1,4 @@
-//! A queue that runs many tasks in their order.
+//! A queue that launches many tasks in the order in which they were added.
 
 use crate::{
     AgentId, Context, Offer, Packing, Query, Reason, Rejection, RejectionKind, Resources, Subject, TaskId, TaskInfo,
@@ -20,14 +20,17 @@ use std::{
 /// While the next task fits no offer, the queue asks the master at this interval whether the task can ever run.
 const EXPLAIN_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Tasks are added to a launch up to this size in bytes, which is well below the limit of an Accept.
+/// The queue adds tasks to a launch until the launch has this size in bytes. The size is well below the limit of an
+/// Accept call.
 const LAUNCH_BYTES_MAX: usize = 1 << 20;
 
-/// Runs tasks in their order. It packs offers, states a demand, and suppresses offers while it is empty.
+/// Launches tasks in the order in which they were added. The queue fits waiting tasks into each offer, and sends the
+/// master a demand for the resources that it still needs. While no task is waiting, the queue suppresses offers.
 ///
-/// Short tasks of one size follow each other on an agent without a new offer, as successors. After about 200 ms
-/// their resources return to the master, so other frameworks keep their share. If an agent is lost, a successor may run
-/// twice. So a queue with a file uses none.
+/// Short tasks of the same size are launched as successors: they run one after the other on an agent, without a new
+/// offer in between. After about 200 ms, the resources return to the master, so that other frameworks keep their share.
+/// If an agent is lost, a successor may run twice. A queue that stores its tasks in a file therefore never uses
+/// successors.
 ///
 /// Call [`Self::offers`], [`Self::update`], [`Self::rejected`] and [`Self::after_events`] from the
 /// [`crate::Scheduler`]'s handlers of the same names. With explicit acknowledgements, you must still acknowledge the
@@ -37,39 +40,45 @@ pub struct TaskQueue {
     waiting: VecDeque<Entry>,
     /// How many tasks of each size wait.
     sizes: HashMap<Resources, usize>,
-    /// The launched tasks, by the id of their launch.
+    /// The launched tasks, indexed by the task id that the launch used. After a retry, that id differs from the id with
+    /// which the task was pushed.
     launched: HashMap<TaskId, Entry>,
-    /// The launches that the queue has killed, until they end. Their updates are not passed on.
+    /// The ids of the tasks that the queue has killed, and that have not ended yet. The queue does not pass the updates
+    /// of these tasks on to the scheduler.
     killed: HashSet<TaskId>,
     chains: Chains,
     /// Identifies this queue among the queues of its scheduler.
     identity: Arc<()>,
-    /// The last task size that the queue asked the master about, and the time of that question.
+    /// The resources of the last task about which the queue asked the master whether it can ever run, and the time of
+    /// that request.
     explained: Option<(Resources, Duration)>,
     file: Option<QueueFile>,
     has_warned_of_id: bool,
     skips_size_warning: bool,
-    /// The launches of earlier schedulers that the queue no longer tracks. It kills any that turn out to be active.
+    /// The ids of tasks that earlier schedulers launched, and that the queue no longer tracks. If an update shows that
+    /// such a task is still active, the queue kills the task.
     given_up: HashSet<TaskId>,
-    /// The queries for the active launches of earlier schedulers. The next batch sends them.
+    /// The reconciliation queries for tasks that earlier schedulers launched, and that the queue's file lists as
+    /// active. The queue sends these queries at the end of the next batch of events.
     unreconciled: Vec<Query>,
-    /// The stored tasks that have not been pushed again yet.
+    /// The ids of the tasks that were read from the queue's file, and that the program has not pushed again since then.
     restored: HashSet<TaskId>,
-    /// The new descriptions of stored tasks that were pushed again. They are not applied to the entries yet.
+    /// If the program pushes a task that was read from the queue's file, the new description waits here until it
+    /// replaces the stored description in the task's entry.
     corrections: HashMap<TaskId, TaskInfo>,
 }
 
 #[derive(Debug)]
 struct Entry {
     task: TaskInfo,
-    /// The number of ids that the task's launches have used up.
+    /// How many task ids the launches of this task have used up. Each retry after an accepted launch needs a new id.
     launches: u32,
     reuses_id: bool,
-    /// The first task of the chain, if this task is a successor.
+    /// If this task was launched as a successor, the id of the first task in the sequence that this task waits behind.
     follows: Option<TaskId>,
     has_run: bool,
-    /// Whether an earlier scheduler stored the task's launch. That scheduler may have crashed before it sent the
-    /// launch.
+    /// Whether the task's launch was read from the queue's file, where an earlier scheduler had recorded it. That
+    /// scheduler may have crashed before it sent the launch.
     is_restored: bool,
 }
 
@@ -93,18 +102,20 @@ impl Entry {
         launch_id(&self.task.id, self.launches + 1)
     }
 
-    /// Handles a rejected launch, and returns whether the task itself is at fault. Unless the launch was invalid, the
-    /// next one reuses its id, because the scheduler may have stored that id.
+    /// Handles a rejected launch, and returns whether the task itself is at fault. Unless the master rejected the
+    /// launch as invalid, the next launch reuses the same task id, because the scheduler may have stored that id.
     fn reject(&mut self, kind: RejectionKind) -> bool {
         let was_reused = std::mem::replace(&mut self.reuses_id, kind != RejectionKind::Invalid);
         if self.reuses_id {
             self.launches -= 1;
         }
-        // A reused id is invalid if a reconciliation has reported its end in the meantime.
+        // If the rejected launch reused an id, `Invalid` need not be the task's fault. A reconciliation may have
+        // reported that id as ended in the meantime, which makes the id invalid.
         kind == RejectionKind::Unauthorized || (kind == RejectionKind::Invalid && !was_reused)
     }
 
-    /// Whether the cluster ended the task before it started, or lost the task while it waited on its agent.
+    /// Whether the task never ran because of the cluster. Either the cluster ended the task before it started, or the
+    /// cluster lost the task while the task was waiting on its agent.
     fn was_dropped(&self, status: &TaskStatus) -> bool {
         let by_cluster = match status.state {
             TaskState::Dropped => true,
@@ -118,8 +129,8 @@ impl Entry {
     }
 }
 
-/// Returns the offer without the reservations that contain an offered volume. Their resources must stay free for the
-/// task that uses the volume. Returns `None` if the offer has no volume.
+/// Returns a copy of the offer without the reservations that contain an offered volume. The resources of such a
+/// reservation must stay free for the task that uses the volume. Returns `None` if the offer has no volume.
 fn without_volume_reservations(offer: &Offer) -> Option<Offer> {
     let volumes = offer.resources.iter().filter(|resource| resource.kind.volume.is_some());
     let kept: Vec<_> = volumes.map(|resource| &resource.kind.reservation).collect();
@@ -132,9 +143,10 @@ fn has_ended(state: TaskState) -> bool {
 }
 
 impl TaskQueue {
-    /// Opens a queue that stores its tasks in this file, and continues with them after a crash. The framework also
-    /// needs an [id file](crate::Builder::id_file). A task whose id was ever pushed before is not added again. If the
-    /// stored task has not ended, its next launch uses the new description.
+    /// Opens a queue that stores its tasks in this file, and continues with the stored tasks after a crash. The
+    /// framework also needs an [id file](crate::Builder::id_file). If you push a task whose id was ever pushed before,
+    /// the queue does not add a second task. If the stored task with that id has not ended, its next launch uses the
+    /// description that you have just pushed.
     ///
     /// # Errors
     /// The file cannot be written, has other content, or is in use by another process.
@@ -164,7 +176,7 @@ impl TaskQueue {
         Self { skips_size_warning: true, ..self }
     }
 
-    /// Adds a task at the end.
+    /// Adds a task at the end of the queue.
     pub fn push(&mut self, task: TaskInfo) {
         if self.file.as_mut().is_none_or(|file| file.push(&task)) {
             self.append(Entry {
@@ -180,7 +192,7 @@ impl TaskQueue {
         }
     }
 
-    /// Removes a task, and kills it if it was launched. You get no further updates of it.
+    /// Removes a task from the queue, and kills the task if it was launched. You get no further updates for this task.
     pub fn cancel(&mut self, context: &mut Context<'_>, task: &TaskId) {
         if let Some(id) = self.launched.iter().find(|(_, entry)| entry.task.id == *task).map(|(id, _)| id.clone()) {
             self.kill(context, &id);
@@ -203,7 +215,8 @@ impl TaskQueue {
         self.waiting.len()
     }
 
-    /// The number of launched tasks, without the successors that wait on their agents.
+    /// The number of launched tasks. Successors that are still waiting on their agents for an earlier task to end are
+    /// not counted.
     #[must_use]
     pub fn running(&self) -> usize {
         self.chains.running()
@@ -215,15 +228,17 @@ impl TaskQueue {
         self.len() == 0
     }
 
-    /// Launches waiting tasks on these offers, and declines the rest.
+    /// Launches waiting tasks on these offers, and declines the unused resources.
     pub fn offers(&mut self, context: &mut Context<'_>, offers: &[Offer]) {
         self.apply_corrections();
-        // Free resources come first. Only tasks that find no room become successors.
+        // First put tasks on the offered resources. Only tasks that don't fit there become successors, which wait on
+        // the agent for another task to end.
         let launches: Vec<Launch> = offers.iter().map(|offer| self.fill(context, offer)).collect();
         if !self.skips_size_warning && launches.iter().all(|launch| launch.tasks.is_empty()) {
             self.warn_if_too_large(context, offers);
         }
-        // A successor may run twice, which a queue with a file must avoid.
+        // A queue with a file must never run a task twice. It therefore uses no successors, because a successor may run
+        // twice if its agent is lost.
         let successors = if self.file.is_some() { 0 } else { self.chains.successors(self.waiting.len()) };
         for (offer, mut launch) in offers.iter().zip(launches) {
             self.add_successors(context, &mut launch, successors);
@@ -231,8 +246,9 @@ impl TaskQueue {
         }
     }
 
-    /// Handles an update, and returns it with the id that its task was pushed with. Returns `None` if the task was
-    /// cancelled, or if it never started and is queued again. Its next launch then has an id such as `ID.launch-2`.
+    /// Handles a status update, and returns the update for your own use. The returned update has the id with which you
+    /// pushed the task. Returns `None` if the task was cancelled. Also returns `None` if the task never started and is
+    /// queued again. The next launch of such a task has an id such as `ID.launch-2`.
     pub fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) -> Option<TaskStatus> {
         if self.killed.contains(&status.task) {
             if has_ended(status.state) {
@@ -260,8 +276,8 @@ impl TaskQueue {
         (!waits_again).then_some(TaskStatus { task, ..status })
     }
 
-    /// Handles a rejected launch. If the task can never be launched, this returns the id that it was pushed with.
-    /// Otherwise the task is queued again, unless it was cancelled.
+    /// Handles a rejected launch. If the task can never be launched, this returns the id with which you pushed the
+    /// task. Otherwise, the queue adds the task to the waiting tasks again, unless the task was cancelled.
     pub fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: &Rejection) -> Option<TaskId> {
         if self.killed.remove(&task) {
             return None;
@@ -270,7 +286,8 @@ impl TaskQueue {
         let is_invalid = entry.reject(rejection.kind);
         let pushed = entry.task.id.clone();
         let is_successor = entry.follows.is_some();
-        // Old masters and agents refuse successors. If the task itself is wrong, its next launch shows that.
+        // Old masters and agents refuse successors, so stop using successors. If the task itself is invalid, its next
+        // launch, as an ordinary task, will be rejected too.
         if is_successor && matches!(rejection.kind, RejectionKind::Invalid | RejectionKind::Conflict) {
             self.chains.refuse();
         }
@@ -281,7 +298,8 @@ impl TaskQueue {
     /// Writes the queue's file, and updates the scheduler's demands. Store your own results before you call this.
     ///
     /// # Panics
-    /// The file cannot be written. The launches and acknowledgements of this batch must then not be sent.
+    /// The file cannot be written. The panic keeps the driver from sending the launches and acknowledgements of this
+    /// batch, which must not be sent unless they are in the file.
     pub fn after_events(&mut self, context: &mut Context<'_>) {
         if let Some(file) = &mut self.file
             && let Err(error) = file.write()
@@ -359,8 +377,8 @@ impl TaskQueue {
         launch
     }
 
-    /// Adds up to `successors` successors to each task of the launch. The tasks get them in turns, so that all start in
-    /// the queue's order.
+    /// Queues up to `successors` waiting tasks behind each task of the launch. The waiting tasks are dealt out
+    /// round-robin, so that all tasks start in the queue's order.
     fn add_successors(&mut self, context: &Context<'_>, launch: &mut Launch, successors: usize) {
         let firsts = launch.tasks.len();
         for turn in 0..firsts * successors {
@@ -385,7 +403,7 @@ impl TaskQueue {
         follows: Option<TaskId>,
     ) -> Option<TaskInfo> {
         let next = self.waiting.front_mut()?;
-        // Two tasks may have been pushed with one id.
+        // Skip ids that are in use, because two tasks may have been pushed with the same id.
         while next.next_id().is_some_and(|id| self.launched.contains_key(&id) || self.killed.contains(&id)) {
             next.launches += 1;
         }
@@ -419,7 +437,7 @@ impl TaskQueue {
         context.kill(id.clone());
     }
 
-    /// Ends a launch. Returns whether its task waits again.
+    /// Records that the launch with this id is over. Returns whether the task is queued again for another launch.
     fn end(&mut self, context: &Context<'_>, id: &TaskId, is_unstarted: bool) -> bool {
         let Some(entry) = self.launched.remove(id) else {
             debug_assert!(false, "every caller has just found this launch");
@@ -427,7 +445,8 @@ impl TaskQueue {
         };
         self.chains.remove(entry.follows.as_ref().unwrap_or(id), !is_unstarted, context.now());
         if entry.is_restored {
-            // The launch's end may arrive twice: as an update, and as the answer to the reconciliation.
+            // Remember the id, because the task's end may be reported twice: in an update, and in the answer to the
+            // reconciliation.
             self.given_up.insert(id.clone());
         }
         let waits_again = is_unstarted && entry.next_id().is_some();

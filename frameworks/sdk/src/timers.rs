@@ -1,4 +1,4 @@
-//! The timers that handlers have set, and their clock.
+//! The timers that a scheduler's handlers have set, and the clock that these timers use.
 
 use proto_types::time::Monotonic;
 use std::{collections::BTreeSet, time::Duration};
@@ -16,7 +16,8 @@ pub(crate) enum Clock {
 #[derive(Debug)]
 pub(crate) struct Timers {
     pub(crate) clock: Clock,
-    /// Each timer's deadline, sequence number and token. The number keeps timers with the same deadline in order.
+    /// Each timer's deadline, sequence number and token. The sequence number keeps timers with the same deadline in the
+    /// order in which they were set.
     pending: BTreeSet<(Monotonic, u64, u64)>,
     last_number: u64,
 }

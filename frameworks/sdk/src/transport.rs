@@ -19,9 +19,11 @@ use std::time::Duration;
 use tokio::{sync::mpsc, time::timeout};
 use tonic::{Code, Status, transport::Channel};
 
-/// A call counts as lost after this long without an answer. The master writes to its log before some answers.
+/// A call counts as lost after this long without an answer. The timeout allows for calls that the master only answers
+/// after a write to its log.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// The maximum size of a message. The master normally sends at most 1 MiB, but it cannot split every message.
+/// The maximum size of a message. The master normally sends at most 1 MiB, but some messages cannot be split and are
+/// larger.
 const MESSAGE_BYTES_MAX: usize = 16 << 20;
 
 pub(crate) fn client(channel: Channel) -> SchedulerServiceClient<Channel> {

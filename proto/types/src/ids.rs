@@ -102,7 +102,8 @@ text_id! {
     ClusterId
 }
 text_id! {
-    /// The id of an agent. The master that admits the agent chooses it, and the agent keeps it in its work directory.
+    /// The id of an agent. The master chooses the id when it admits the agent, and the agent stores the id in its work
+    /// directory.
     AgentId(ShortText)
 }
 text_id! {
@@ -110,7 +111,7 @@ text_id! {
     FrameworkId(ShortText)
 }
 text_id! {
-    /// The id of one run of a scheduler. The scheduler chooses it when it starts.
+    /// The id of one run of a scheduler. The scheduler chooses a new id each time it starts.
     SchedulerId
 }
 text_id! {
@@ -134,11 +135,11 @@ text_id! {
     VolumeId
 }
 text_id! {
-    /// The id of an offer. It is only valid in the epoch in which the offer was made.
+    /// The id of an offer. The id is only valid during the term of the leader that made the offer.
     OfferId(ShortText)
 }
 text_id! {
-    /// The id of one subscription of a scheduler to a master. Each of the scheduler's calls carries it.
+    /// The id of one subscription of a scheduler to a master. Each call of the scheduler carries this id.
     SessionId(ShortText)
 }
 text_id! {
@@ -164,8 +165,8 @@ impl ExecutorId {
     }
 }
 
-/// The number of a leader's term. A later leader has a higher epoch, and agents refuse epochs below the highest that
-/// they have seen.
+/// The number of a leading master's term. A later leader has a higher epoch. An agent refuses a master whose epoch is
+/// lower than the highest epoch that the agent has seen.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Epoch(pub u64);
 
@@ -175,11 +176,12 @@ impl fmt::Display for Epoch {
     }
 }
 
-/// A role: a path such as `research/physics` in the tree by which resources are shared.
+/// A role, written as a path such as `research/physics`. Roles form a tree, along which the master shares resources.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Role(ShortText);
 
-/// The maximum length of a role, in bytes. It is limited because records and messages contain the whole name.
+/// The maximum length of a role's name, in bytes. The length is limited because records and messages contain the whole
+/// name.
 pub const ROLE_BYTES_MAX: usize = 1024;
 
 /// Why a text is not a valid role.
@@ -258,7 +260,7 @@ impl Role {
         self.0.rsplit_once('/').map(|(parent, _)| Self(parent.into()))
     }
 
-    /// Whether this role is `other` or stands below it.
+    /// Whether this role is `other`, or a subrole of `other` at any depth.
     #[must_use]
     pub fn is_within(&self, other: &Self) -> bool {
         self == other || self.0.strip_prefix(&*other.0).is_some_and(|rest| rest.starts_with('/'))

@@ -20,7 +20,7 @@ mod tasks;
 pub mod time;
 pub mod wording;
 
-// The folders only group the files. Programs import each module from the root.
+// The folders only group the files. Programs import each module directly from the crate's root.
 pub use agents::{agent, attributes, condition, drain, host_list, partition};
 pub use cluster::{problem, registry, release, server, subject};
 pub use offers::{constraints, demand, offer, verdict};
@@ -60,7 +60,7 @@ pub use tasks::{
 pub use time::Now;
 pub use verdict::{Rejection, RejectionKind};
 
-// These aliases keep the names of 0.2 working.
+// These aliases let code that uses the module names of release 0.2 still compile.
 #[doc(hidden)]
 pub use {executor_messages as executing, successors as succession};
 

@@ -10,7 +10,8 @@ pub enum Kind {
     Anonymous,
     /// A person, or a program with a person's token.
     User,
-    /// marathon-lite, the batch framework, the Docker front, haproxy-gen or the DNS server.
+    /// One of the cluster's own servers: marathon-lite, the batch framework, the Docker front, haproxy-gen or the DNS
+    /// server.
     Service,
     /// An agent.
     Agent,
@@ -34,7 +35,7 @@ impl Kind {
         }
     }
 
-    /// The kind of this name, in any letter case.
+    /// Returns the kind that has this name. Letter case does not matter.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         let kinds = [Self::Anonymous, Self::User, Self::Service, Self::Agent, Self::Master, Self::Task];
@@ -54,20 +55,20 @@ impl Kind {
         parts.unwrap_or((Self::Anonymous, principal))
     }
 
-    /// The kind in the text of a principal.
+    /// Returns the kind of a principal that is given as text.
     #[must_use]
     pub fn of(principal: &str) -> Self {
         Self::split(principal).0
     }
 
-    /// The name in the text of a principal, if the principal is of this kind.
+    /// Returns the name of a principal that is given as text, or `None` if the principal is of another kind.
     #[must_use]
     pub fn name_in(self, principal: &str) -> Option<&str> {
         let (kind, name) = Self::split(principal);
         (kind == self).then_some(name)
     }
 
-    /// The text of the principal with this kind and name, as messages and records have it.
+    /// Formats the principal with this kind and name as `kind:name`, the form that messages and records use.
     #[must_use]
     pub fn join(self, name: &str) -> String {
         format!("{self}:{name}")
@@ -87,7 +88,8 @@ impl Principal {
         Self::new(Kind::Anonymous.name()).expect("the word is an id")
     }
 
-    /// Creates a principal. A name that is too long is cut. Any other invalid name gives the anonymous principal.
+    /// Creates a principal. A name that is too long is truncated. If the name is invalid for any other reason, the
+    /// result is the anonymous principal.
     #[must_use]
     pub fn of(kind: Kind, name: &str) -> Self {
         let text = kind.join(name);
@@ -106,13 +108,14 @@ impl Principal {
         Kind::split(self.as_str()).1
     }
 
-    /// The user's id, as tasks and demands spell it. It is `None` for other kinds of principals.
+    /// The user's name, as the `owner` fields of tasks and demands contain it. Returns `None` if the principal is not a
+    /// user.
     #[must_use]
     pub fn user(&self) -> Option<&str> {
         Kind::User.name_in(self.as_str())
     }
 
-    /// Whether the principal is one of the cluster's own services. Only these may name the owners of their tasks.
+    /// Whether the principal is one of the cluster's own services. Only these services may say which user owns a task.
     #[must_use]
     pub fn is_service(&self) -> bool {
         self.kind() == Kind::Service

@@ -1,4 +1,4 @@
-//! The pauses between attempts: each is twice as long as the one before, up to a maximum.
+//! The pauses between retries. Each pause is twice as long as the previous pause, up to a maximum.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ impl Backoff {
         pause
     }
 
-    /// The pause if this many attempts have failed before the latest one.
+    /// The pause after a failed attempt, if `failures` other attempts had failed before that attempt.
     #[must_use]
     pub fn pause_after(&self, failures: u32) -> Duration {
         self.first.saturating_mul(2_u32.saturating_pow(failures)).min(self.max)

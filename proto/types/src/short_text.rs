@@ -1,4 +1,4 @@
-//! Text for ids that are usually short and are looked up all the time.
+//! A string type for ids, which are usually short and are often used as keys in lookups.
 
 use std::{
     cmp::Ordering,
@@ -10,17 +10,18 @@ use std::{
 /// The longest text that is stored inline, in bytes.
 const INLINE_MAX: usize = 15;
 
-/// A text that orders and hashes like `str`. Short texts are compared as two numbers, unlike in the usual small-string
-/// libraries, which call `memcmp`. Comparing ids is most of the cost of a lookup in a table.
+/// A string that sorts and hashes like `str`. Short strings are compared as two integers, whereas the usual
+/// small-string libraries call `memcmp`. This matters because comparing ids is most of the cost of a lookup in a table.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum ShortText {
     /// The text's bytes, padded with zeroes. A text that contains a zero byte is never stored inline.
     Inline([u8; INLINE_MAX]),
-    /// A thin pointer, so that the whole value takes 16 bytes.
+    /// A text on the heap. `Arc<String>` is a thin pointer, unlike `Arc<str>`, so the whole enum takes 16 bytes.
     Long(Arc<String>),
 }
 
-/// Converts the bytes into two numbers that sort in the same order. The two numbers overlap by one byte.
+/// Converts the bytes into a pair of integers, so that the pairs sort like the texts. The two integers overlap by one
+/// byte.
 #[inline]
 fn numbers(bytes: &[u8; INLINE_MAX]) -> (u64, u64) {
     let number = |chunk: Option<&[u8; 8]>| chunk.map_or(0, |chunk| u64::from_be_bytes(*chunk));
@@ -85,7 +86,7 @@ impl PartialOrd for ShortText {
 impl Hash for ShortText {
     #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
-        // This hashes like `str`, but skips the check of the encoding.
+        // This hashes like `str`, but skips the UTF-8 check that a conversion to `str` would need.
         state.write(self.bytes());
         state.write_u8(0xff);
     }

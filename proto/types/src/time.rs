@@ -1,8 +1,9 @@
-//! The types for time. Cores never read a clock, but get the time as an argument.
+//! The types for time. The core logic of Proffer's programs never reads a clock, but gets the time as an argument.
 
 use std::{fmt, ops::Add, time::Duration};
 
-/// A moment on this machine's monotonic clock, since some fixed start. Deadlines and intervals use this one.
+/// A moment on this machine's monotonic clock, measured from an arbitrary fixed start. Deadlines and intervals use this
+/// clock.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Monotonic(pub Duration);
 

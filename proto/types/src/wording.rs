@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, time::Duration};
 
-/// The keys that Proffer's TLS supports, for messages.
+/// A description of the key types that Proffer's TLS supports, for use in messages to users.
 pub const SUPPORTED_KEYS: &str = "ECDSA with P-256 or P-384, RSA with 2048 to 4096 bits, or Ed25519";
 
 /// A number with its noun: `1 task`, `3 tasks`. The plural adds an s.
@@ -22,7 +22,7 @@ pub fn span(duration: Duration) -> String {
     }
 }
 
-/// Bytes in a binary unit, with one decimal below ten: `512 B`, `1.5 GiB`, `38 MiB`.
+/// Formats a size in a binary unit: `512 B`, `1.5 GiB`, `38 MiB`. Values below ten get one decimal.
 #[must_use]
 pub fn bytes(bytes: u64) -> String {
     const UNITS: [&str; 7] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];

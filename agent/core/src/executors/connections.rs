@@ -13,7 +13,8 @@ use proto_types::{
 use std::collections::BTreeSet;
 
 impl Agent {
-    /// Returns the executor on this connection, with its Unix user. The user is `None` if it runs as the agent's user.
+    /// Returns the id and the Unix user of the executor on this connection. The user is `None` if the executor runs as
+    /// the agent's user.
     #[must_use]
     pub fn executor_of(&self, connection: ConnectionId) -> Option<(ExecutorId, Option<String>)> {
         let (framework, id) = self.connections.get(&connection)?;
@@ -43,7 +44,8 @@ impl Agent {
     }
 
     pub(crate) fn on_executor_closed(&mut self, connection: ConnectionId) {
-        // The connection is unknown if its executor never subscribed, or if the agent has closed it first.
+        // The connection is unknown if the executor never subscribed, or if the agent has already closed the
+        // connection.
         let Some((framework, id)) = self.connections.remove(&connection) else { return };
         let due = self.now.monotonic + self.config.reconnect_timeout;
         let Some(executor) = self.frameworks.change_executor(&framework, &id) else { return };
@@ -113,7 +115,7 @@ impl Agent {
     }
 
     fn send_subscribed(&mut self, connection: ConnectionId) {
-        // An agent that is gone has no id, but must still stop its executors. They get a placeholder.
+        // An agent that was marked as GONE has no id, but must still stop its executors. It sends the dummy id "none".
         let Some(agent) = self.id.clone().or_else(|| AgentId::new("none").ok()) else {
             debug_assert!(false, "the placeholder is a valid id");
             return;
@@ -123,8 +125,8 @@ impl Agent {
         self.send_to_executor(None, connection, ToExecutor::Subscribed { agent, hostname, kill_grace });
     }
 
-    /// Compares the tasks that the executor reports with those that it should have. Sends it the missing tasks, and
-    /// tells it to kill the surplus ones.
+    /// Compares the tasks that the executor reports with the tasks that the agent has assigned to the executor. The
+    /// agent sends the missing tasks to the executor, and tells the executor to kill any surplus tasks.
     fn reconcile_tasks(
         &mut self,
         connection: ConnectionId,
@@ -161,8 +163,8 @@ impl Agent {
         self.send_kills(connection, &held);
     }
 
-    /// Shuts a newly connected executor down if its framework or the agent is stopping. Otherwise, an idle built-in
-    /// executor gets its idle timeout.
+    /// Shuts a newly connected executor down if its framework or the agent is stopping. Otherwise, starts the idle
+    /// timeout if this is a built-in executor without tasks.
     fn resume_executor(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         let framework_state = self.frameworks.by_id.get(framework).map_or(FrameworkState::Active, |known| known.state);
         if framework_state != FrameworkState::Active || self.is_stopping {

@@ -1,4 +1,4 @@
-//! Shuts custom executors down, replaces them, and ends the tasks that they never got.
+//! Shuts custom executors down and replaces them. Also ends the tasks that a custom executor never received.
 
 use crate::{Agent, ConnectionId, executors::Phase, frameworks::FrameworkState, tasks::Delivery};
 use proto_types::{ExecutorId, FrameworkId, KillPolicy, TaskId, TaskKey, TaskState, link::AgentLaunch, status::Reason};
@@ -21,8 +21,9 @@ impl Agent {
         self.shut_down_executor(framework, id);
     }
 
-    /// Holds a launch until the current custom executor has exited, if that executor is stopping, or is idle and has a
-    /// different description. Returns the launch if it can go ahead now.
+    /// Postpones a launch if a custom executor with the same id must exit first. That is the case if the existing
+    /// executor is stopping, or if it is idle and the launch describes the executor differently. Returns the launch if
+    /// it can go ahead now.
     pub(crate) fn hold_for_next_executor(&mut self, order: AgentLaunch) -> Option<AgentLaunch> {
         let wanted = order.launch.executor.as_ref().filter(|wanted| !wanted.id.is_built_in());
         let Some(wanted) = wanted.filter(|_| self.takes_launches(&order.framework)) else { return Some(order) };
@@ -38,8 +39,8 @@ impl Agent {
         None
     }
 
-    /// Reports a task of a held launch as killed, together with its group. Returns false if no held launch has the
-    /// task.
+    /// Kills a task whose launch is waiting for an old executor to exit. The task and the rest of its group are
+    /// reported as killed. Returns false if the task is in no such launch.
     pub(crate) fn kill_held(&mut self, key: &TaskKey, reason: Reason, message: &str) -> bool {
         let Some(known) = self.frameworks.by_id.get_mut(&key.framework) else { return false };
         let mut killed = Vec::new();
@@ -58,8 +59,8 @@ impl Agent {
         !killed.is_empty()
     }
 
-    /// Drops the held launches when the link ends. The next registration does not list their tasks, so they must not
-    /// start afterwards.
+    /// Drops the launches that wait for an old executor to exit. The agent calls this when it loses its master. The
+    /// next registration does not list the tasks of these launches, so the tasks must not start afterwards.
     pub(crate) fn forget_held_launches(&mut self) {
         for known in self.frameworks.by_id.values_mut() {
             for executor in known.executors.values_mut() {
@@ -68,8 +69,9 @@ impl Agent {
         }
     }
 
-    /// Takes the launches that wait for this executor's exit. If the framework or the agent is stopping, they are
-    /// refused here, because the framework's state may be removed together with the executor.
+    /// Removes and returns the launches that wait for this executor's exit. If the framework or the agent is stopping,
+    /// this function refuses the launches instead. Refusing them later would not work, because the framework's state
+    /// may be removed together with the executor.
     pub(super) fn take_held_launches(&mut self, framework: &FrameworkId, id: &ExecutorId) -> Vec<AgentLaunch> {
         let Some(executor) = self.frameworks.change_executor(framework, id) else {
             debug_assert!(false, "end_with_tasks removes the executor only after this call");
@@ -84,9 +86,10 @@ impl Agent {
         held
     }
 
-    /// Reports the tasks that a dead custom executor never got as DROPPED, so that the scheduler can launch them again.
-    /// That covers queued tasks. It covers sent tasks only if the executor has served a task and then exited with 0, as
-    /// an idle executor does. Any other executor may have started the task without reporting it, and would fail again.
+    /// Reports the tasks that a dead custom executor never received as DROPPED, so that the scheduler can launch them
+    /// again. A task that was still queued is dropped. A task that was already sent is only dropped if the executor had
+    /// reported the end of an earlier task and then exited with 0, as an idle executor does. In all other cases, the
+    /// executor may have started the task without reporting it, and a new launch would fail again.
     pub(super) fn drop_unstarted(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else {
             debug_assert!(false, "on_executor_dead has just found the executor");

@@ -15,11 +15,12 @@ use proto_types::{
 use sha2::{Digest, Sha256};
 use std::time::Duration;
 
-/// An executor that was connected for this long counts as stable. If it dies, it is restarted without a delay.
+/// An executor that has been connected for this long counts as stable. If a stable executor dies, the agent restarts it
+/// without a delay.
 const STABLE_UPTIME: Duration = Duration::from_secs(60);
 
-/// How long the agent waits for the connection of a dead executor to close. That only takes time if many messages are
-/// still unread.
+/// How long the agent waits for the connection of a dead executor to close. The connection closes at once unless many
+/// of the executor's messages are still unread.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Agent {
@@ -53,7 +54,7 @@ impl Agent {
         self.set_phase(framework, id, Phase::Starting, Some(self.config.registration_timeout));
     }
 
-    /// Starts an executor again. The new process adopts the tasks that were, or may have been, sent to the old one.
+    /// Starts an executor again. The new process adopts the tasks that were, or may have been, sent to the old process.
     fn restart(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         let token = self.next_token();
         let Some(executor) = self.frameworks.change_executor(framework, id) else {
@@ -73,7 +74,8 @@ impl Agent {
         self.start(framework, id, start);
     }
 
-    /// Prepares an executor's tasks for its next start, which adopts them and numbers their updates from 1 again.
+    /// Prepares an executor's tasks for a restart of the executor. The new process adopts the tasks, and numbers their
+    /// status updates from 1 again.
     pub(crate) fn orphan_tasks(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         for key in self.tasks_of(framework, id) {
             let Some(task) = self.frameworks.change_task(&key) else { continue };
@@ -85,7 +87,7 @@ impl Agent {
         }
     }
 
-    /// Creates a token from which the tokens of other executors cannot be guessed.
+    /// Creates the secret token for one start of an executor. An executor cannot guess other tokens from its own token.
     fn next_token(&mut self) -> String {
         self.starts += 1;
         let digest = Sha256::digest(format!("{}-{}", self.config.nonce, self.starts));
@@ -93,7 +95,7 @@ impl Agent {
         format!("{half:032x}")
     }
 
-    /// Sets an executor's phase, and replaces its timer by one that fires after `limit`.
+    /// Sets an executor's phase and cancels its timer. If `limit` is given, a new timer fires after that time.
     pub(crate) fn set_phase(
         &mut self,
         framework: &FrameworkId,
@@ -146,7 +148,8 @@ impl Agent {
         }
     }
 
-    /// Tells the shell to kill an executor's process. The agent decides about its tasks when the process has exited.
+    /// Tells the shell to kill an executor's process. The agent only decides what happens to the executor's tasks once
+    /// the process has exited.
     pub(crate) fn kill_executor(&mut self, framework: &FrameworkId, id: &ExecutorId, fault: Option<(Reason, String)>) {
         let Some(executor) = self.frameworks.change_executor(framework, id) else {
             debug_assert!(false, "every caller has just found the executor");
@@ -180,14 +183,14 @@ impl Agent {
         message: &str,
         is_success: bool,
     ) {
-        // The report may be late, and concern an executor that was removed or restarted since.
+        // The report of the exit may arrive late, after the agent has already removed or restarted the executor.
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
         if executor.token != token || executor.phase == Phase::RestartBackoff {
             return;
         }
         executor.has_succeeded = is_success;
         if executor.any_connection().is_some() {
-            // The executor's last messages may still be unread, so wait until its connection closes.
+            // The executor's last messages may still be unread, so wait until the executor's connection closes.
             executor.exited = Some(message.to_owned());
             let phase = executor.phase;
             self.set_phase(framework, id, phase, Some(DISCONNECT_TIMEOUT));
@@ -196,7 +199,8 @@ impl Agent {
         self.on_executor_dead(framework, id, message);
     }
 
-    /// Fails the executor's queued tasks. The machine is at fault, so another start would fail too.
+    /// Fails the tasks that are queued for an executor that cannot start. The machine is at fault, so another attempt
+    /// to start the executor would fail too.
     pub(crate) fn on_executor_cannot_start(
         &mut self,
         framework: &FrameworkId,
@@ -211,8 +215,8 @@ impl Agent {
         }
     }
 
-    /// Starts an executor that an earlier run of the agent journalled but never started. The tasks that were launched
-    /// for that start cannot have run, so they are queued again.
+    /// Starts an executor whose start is in the journal, but whose process was never created because the agent
+    /// restarted. The tasks that were meant for that process cannot have run, so the agent queues them again.
     pub(crate) fn on_executor_never_ran(&mut self, framework: &FrameworkId, id: &ExecutorId, token: &str) {
         if self.frameworks.executor(framework, id).is_none_or(|executor| executor.token != token) {
             return;
@@ -233,7 +237,7 @@ impl Agent {
         }
     }
 
-    /// Handles the death of an executor, after all its messages have arrived.
+    /// Handles the death of an executor. The caller has already handled all messages from the executor.
     pub(crate) fn on_executor_dead(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else {
             debug_assert!(false, "every caller has just found the executor");
@@ -267,7 +271,8 @@ impl Agent {
     }
 
     /// Restarts a dead built-in executor if it has tasks, and removes it otherwise. After too many failed starts in a
-    /// row, its queued tasks fail. Its other tasks may still be running, so the agent keeps restarting it for them.
+    /// row, the agent fails the tasks that are still queued. Tasks that were already sent may still be running, so the
+    /// agent keeps restarting the executor, which can then adopt these tasks.
     fn restart_or_remove(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else {
             debug_assert!(false, "on_executor_dead has just found the executor");
@@ -351,8 +356,8 @@ impl Agent {
         self.frameworks.remove_if_empty(framework);
     }
 
-    /// Checks whether a connected built-in executor has run out of tasks. If so, it gets its idle timeout, or is shut
-    /// down if its framework or the agent is stopping.
+    /// Checks whether a connected built-in executor has no tasks left. In that case, the agent starts the executor's
+    /// idle timeout. If the framework or the agent is stopping, the agent shuts the executor down at once instead.
     pub(crate) fn on_task_over(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         // The framework or the executor may be missing, because a refused task ends without ever having an executor.
         let Some(known) = self.frameworks.by_id.get(framework) else { return };
@@ -379,7 +384,7 @@ impl Agent {
         self.timers.cancel(executor.timer.take());
     }
 
-    /// The tasks of an executor that have not ended.
+    /// Returns the executor's tasks that have not ended.
     pub(crate) fn tasks_of(&self, framework: &FrameworkId, id: &ExecutorId) -> Vec<TaskKey> {
         let tasks = self.frameworks.executor(framework, id).map(|executor| &executor.tasks).into_iter().flatten();
         tasks.map(|task| TaskKey { framework: framework.clone(), task: task.clone() }).collect()

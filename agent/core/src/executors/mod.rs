@@ -24,7 +24,7 @@ pub(crate) enum Phase {
     Disconnected,
     /// The executor has died, and is restarted when its timer fires.
     RestartBackoff,
-    /// The executor was told to exit. The value is its connection, while that is open.
+    /// The executor was told to exit. The value is the executor's connection, or `None` if it is not connected.
     ShuttingDown(Option<ConnectionId>),
     Killing,
 }
@@ -34,7 +34,7 @@ pub(crate) struct Executor {
     pub(crate) info: ExecutorInfo,
     pub(crate) role: Role,
     pub(crate) user: Option<String>,
-    /// The GPUs of the executor itself, without those of its tasks.
+    /// The GPUs that are assigned to the executor itself. The GPUs of its tasks are not included.
     pub(crate) gpus: Vec<GpuDevice>,
     pub(crate) token: String,
     pub(crate) phase: Phase,
@@ -45,16 +45,19 @@ pub(crate) struct Executor {
     pub(crate) restarts: u32,
     pub(crate) pid: u32,
     pub(crate) capabilities: Capabilities,
-    /// Why the executor's process is being killed. This goes into the updates of its tasks.
+    /// Why the executor's process is being killed. The agent puts this reason into the status updates of the executor's
+    /// tasks.
     pub(crate) fault: Option<(Reason, String)>,
-    /// How the executor's process has ended. It is only set while the agent waits for the last messages.
+    /// A text that says how the executor's process has ended. It is only set after the exit, while the agent waits for
+    /// the executor's last messages.
     pub(crate) exited: Option<String>,
     pub(crate) connected_at: Option<Monotonic>,
     /// Whether the executor has reported the end of any task.
     pub(crate) has_ended_task: bool,
     /// Whether the executor's process has exited with 0.
     pub(crate) has_succeeded: bool,
-    /// The launches that wait until this executor has exited, and then start a new one. They are not in the journal.
+    /// The launches that need a new executor with the same id, and therefore wait until this executor has exited. These
+    /// launches are not in the journal.
     pub(crate) held: Vec<proto_types::link::AgentLaunch>,
 }
 
@@ -85,8 +88,8 @@ impl Executor {
         self.info.id.is_built_in()
     }
 
-    /// The connection on which the executor takes tasks. It is `None` once the process has exited, because a task that
-    /// was sent then would be lost.
+    /// The connection over which the agent sends tasks to the executor. Returns `None` once the executor's process has
+    /// exited, because a task that was sent to a dead process would be lost.
     pub(crate) fn connection(&self) -> Option<ConnectionId> {
         match self.phase {
             Phase::Connected(connection) if self.exited.is_none() => Some(connection),
@@ -111,7 +114,8 @@ impl Executor {
         }
     }
 
-    /// The delay before the next restart. The first restart in a row is immediate.
+    /// The delay before the executor's next restart. The delay is zero after the first death, and grows if the executor
+    /// keeps dying.
     pub(crate) fn restart_delay(&self, backoff: Duration) -> Duration {
         match self.restarts {
             0 | 1 => Duration::ZERO,

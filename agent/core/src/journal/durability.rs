@@ -1,8 +1,9 @@
 //! Tracks which journal records would survive a crash of the machine.
 //!
 //! A written record survives a crash of the agent's process. Only a synced record survives a crash of the machine.
-//! Executors and tasks die with the machine, so effects for them only wait for the write. Masters and frameworks
-//! outlive the machine, so effects for them wait for the sync. Otherwise, a FINISHED task could come back as FAILED.
+//! Executors and tasks die with the machine, so an effect for an executor or a task only waits until its record is
+//! written. Masters and frameworks outlive the machine, so a message to a master waits until its record is synced.
+//! Otherwise, a task that was reported as FINISHED could be reported as FAILED after a crash.
 
 use crate::{Fact, LogIndex};
 
@@ -26,8 +27,8 @@ impl Durability {
         }
     }
 
-    /// Returns whether the caller must start a sync now. Only one sync runs at a time, so all records that are written
-    /// meanwhile share the next one.
+    /// Returns whether the caller must start a sync now. Only one sync runs at a time. All records that are written
+    /// during a sync are covered by the next sync.
     pub fn begin_sync(&mut self) -> bool {
         let begin = self.running_sync.is_none() && self.needs_sync > self.synced;
         if begin {
@@ -45,8 +46,8 @@ impl Durability {
         self.synced = self.written;
     }
 
-    /// The last record that messages to a master may depend on. All records up to it are written, and synced if they
-    /// need that.
+    /// The last record that a message to a master may depend on. This record and all earlier records are written, and
+    /// the records that need a sync are also synced.
     #[must_use]
     pub fn safe(&self) -> LogIndex {
         LogIndex(if self.needs_sync > self.synced { self.synced } else { self.written })

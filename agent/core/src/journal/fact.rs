@@ -13,9 +13,10 @@ pub enum Fact {
         agent: AgentId,
         cluster: ClusterId,
     },
-    /// An operator has marked the agent as gone. Its id is no longer valid, and no master waits for its updates.
+    /// An operator has marked the agent as GONE. The agent's id is no longer valid, and no master waits for the agent's
+    /// status updates.
     Abandoned,
-    /// The agent has seen a higher epoch, and refuses lower ones from now on.
+    /// The agent has seen a master with this new highest epoch, and refuses masters with lower epochs from now on.
     EpochSeen(Epoch),
     ExecutorStarting(Box<ExecutorStart>),
     ExecutorEnded {
@@ -25,14 +26,15 @@ pub enum Fact {
     /// Tasks are about to be handed to their executor.
     TaskLaunched(Box<LaunchRecord>),
     UpdateMade(Box<UpdateRecord>),
-    /// A task's updates up to this number were acknowledged, or were dropped because too many were waiting. If that
-    /// includes the terminal update, the agent forgets the task.
+    /// A task's status updates up to this sequence number were acknowledged, or were dropped because too many updates
+    /// were waiting. If the terminal update is among them, the agent forgets the task.
     UpdateAcknowledged {
         key: TaskKey,
         sequence: u64,
     },
     FrameworkShutDown(FrameworkId),
-    /// The ids of ended tasks that the agent no longer keeps. These tasks must not start again.
+    /// The ids of tasks that have ended, and whose records the agent has removed. The agent refuses to start these
+    /// tasks again.
     TasksForgotten {
         framework: FrameworkId,
         /// The ids, the oldest first.
@@ -45,12 +47,13 @@ pub struct ExecutorStart {
     pub framework: FrameworkId,
     /// The executor's description. The built-in executor has the id `built-in`.
     pub info: ExecutorInfo,
-    /// The secret with which the executor proves that the agent has started it. Each start gets a new one.
+    /// The secret with which the executor proves that the agent has started it. Each start of the executor gets a new
+    /// secret.
     pub token: String,
     pub role: Role,
-    /// The executor's Unix user. Without one, it runs as the agent's user.
+    /// The executor's Unix user. With `None`, the executor runs as the agent's user.
     pub user: Option<String>,
-    /// The GPUs of the executor itself, without those of its tasks.
+    /// The GPUs that are assigned to the executor itself. The GPUs of its tasks are not included.
     pub gpus: Vec<GpuDevice>,
 }
 
@@ -61,7 +64,7 @@ pub struct LaunchRecord {
     pub tasks: Vec<Arc<TaskInfo>>,
     pub group: bool,
     pub role: Role,
-    /// The Unix user for the tasks that name none.
+    /// The default Unix user, for tasks that do not name their own user.
     pub user: Option<String>,
     pub gpus: BTreeMap<TaskId, Vec<GpuDevice>>,
 }
@@ -71,7 +74,7 @@ pub struct UpdateRecord {
     pub framework: FrameworkId,
     /// The update, with its sequence number.
     pub status: TaskStatus,
-    /// The number that the executor gave the update, or 0 if the agent has created it.
+    /// The number that the executor gave the update, or 0 if the update comes from the agent itself.
     pub number: u64,
     pub role: Role,
 }
@@ -83,8 +86,9 @@ impl Fact {
         matches!(self, Self::Identified { .. } | Self::Abandoned | Self::EpochSeen(_))
     }
 
-    /// Whether the fact must be synced before a master learns of it. A lost launch or start does no harm, because
-    /// nothing runs after a crash of the machine. But a task whose end was lost would be reported again, as failed.
+    /// Whether the fact must be synced before a master learns of it. If a crash of the machine loses the record of a
+    /// task's launch or an executor's start, no harm is done, because the processes die in the crash too. But if the
+    /// crash loses the record of a task's end, the agent would report the task a second time, as failed.
     #[must_use]
     pub fn should_be_synced(&self) -> bool {
         match self {

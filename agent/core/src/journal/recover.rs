@@ -18,9 +18,10 @@ use std::{
     sync::Arc,
 };
 
-/// The most updates of one task that a journal is assumed to have lost. A crash of the machine can lose non-terminal
-/// updates, because they are not synced, and a damaged file can lack any update. The agent then skips this many
-/// numbers, because a master would take a new update with a known number for a duplicate.
+/// The agent assumes that a journal has lost at most this many status updates of one task. A crash of the machine can
+/// lose non-terminal updates, because they are not synced, and a damaged file can lack any update. After a possible
+/// loss, the agent skips this many sequence numbers. Otherwise, it could reuse a number, and the master would discard
+/// the new update as a duplicate.
 pub(crate) const UPDATES_LOST_MAX: u64 = 1_000_000;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -158,17 +159,18 @@ impl Agent {
     fn allow_for_lost_updates(&mut self) {
         for key in self.frameworks.select(|task| !task.is_over()) {
             if let Some(task) = self.frameworks.change_task(&key) {
-                // An earlier run may have skipped numbers too, and failed to journal that. The wall clock stays ahead
-                // of them.
+                // An earlier run of the agent may also have skipped sequence numbers, and failed to journal the skip.
+                // The wall clock's value is higher than any number that such a run has used.
                 task.sequence = (task.sequence + UPDATES_LOST_MAX).max(self.now.wall.0);
-                // A lost update may have told the scheduler that the task will never start, so only adopt it.
+                // A lost update may have told the scheduler that the task will never start. The executor may therefore
+                // adopt the task if it is running, but must not start it.
                 task.delivery = Delivery::Orphaned;
             }
         }
     }
 
-    /// Continues the work of the agent's previous process. It waits for executors that may have survived, and fails the
-    /// tasks that cannot have survived.
+    /// Continues the work of the agent's previous process. The agent waits for the executors that may have survived the
+    /// restart, and fails the tasks that cannot have survived.
     fn resume(&mut self, rebooted: bool) {
         for key in self.frameworks.select(|task| !task.unacknowledged.is_empty()) {
             self.schedule_retry(&key, true);

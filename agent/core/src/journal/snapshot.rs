@@ -32,7 +32,8 @@ impl Agent {
         }
         match (self.id.clone(), self.cluster.clone(), AgentId::new("none")) {
             (Some(agent), Some(cluster), _) => facts.push(Fact::Identified { agent, cluster }),
-            // The agent is gone, so it has a cluster but no id. `Abandoned` discards the placeholder id at once.
+            // The agent was marked as GONE, so it has a cluster but no id. `Identified` restores the cluster, but needs
+            // an id. The snapshot passes the dummy id "none", which `Abandoned` discards at once.
             (None, Some(cluster), Ok(agent)) => facts.extend([Fact::Identified { agent, cluster }, Fact::Abandoned]),
             _ => {}
         }
@@ -56,7 +57,8 @@ fn framework_facts(id: &FrameworkId, framework: &Framework, facts: &mut Vec<Fact
     let (from_earlier_start, present): (Vec<_>, Vec<_>) = active.partition(|task| task.is_from_earlier_start);
     let orphaning: BTreeSet<_> = from_earlier_start.iter().map(|task| &task.executor).collect();
     launch_facts(id, from_earlier_start, facts);
-    // Repeating an executor's start makes a replay treat the tasks above as orphaned, but not those below.
+    // When a replay meets a second start of an executor, it marks the executor's tasks as orphaned, so that they are
+    // adopted instead of started. That affects the launches written above, but not the launches written below.
     let again = orphaning.into_iter().filter_map(|executor| framework.executors.get(executor));
     facts.extend(again.map(starting));
     launch_facts(id, present, facts);

@@ -1,11 +1,11 @@
-//! Assigns exclusive cores. The assignment is stored in an environment variable of the task, so that it reaches the
-//! journal and the executor with the task.
+//! Assigns exclusive CPU cores to tasks. The agent stores the assigned cores in an environment variable of the task, so
+//! that they are journalled and sent to the executor as part of the task.
 
 use crate::Agent;
 use proto_types::{ResourceName, TaskInfo};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// The number of pinned tasks on each core that has any.
+/// The number of tasks that are pinned to each core. Cores without pinned tasks have no entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct CoreLoad(BTreeMap<u32, usize>);
 
@@ -24,7 +24,8 @@ impl CoreLoad {
         }
     }
 
-    /// Up to `count` cores with the fewest tasks, in ascending order. Earlier candidates win a tie.
+    /// Returns up to `count` of the candidate cores, sorted by number. It chooses the cores with the fewest pinned
+    /// tasks, and prefers earlier candidates in a tie.
     fn least_used(&self, candidates: &[u32], count: usize) -> Vec<u32> {
         let mut cores = candidates.to_vec();
         cores.sort_by_cached_key(|core| self.0.get(core));

@@ -1,4 +1,4 @@
-//! Assigns GPUs. Each belongs to at most one task or executor, from its launch to its end.
+//! Assigns GPUs. Each GPU belongs to at most one task or executor, which holds the GPU from launch until exit.
 
 use crate::Agent;
 use proto_types::{GpuDevice, Resources, TaskId, TaskInfo, container::Container};
@@ -7,18 +7,19 @@ use std::{
     sync::Arc,
 };
 
-/// These variables select among the GPUs that ROCm shows, so inherited values would hide a process's own GPUs.
+/// These variables filter the GPUs that ROCm shows to a process. The agent removes the variables, because an inherited
+/// value would hide the GPUs that were assigned to the process.
 const ROCM_FILTER_VARIABLES: [&str; 3] = [GpuDevice::CUDA_VARIABLE, "HIP_VISIBLE_DEVICES", "GPU_DEVICE_ORDINAL"];
 
 impl Agent {
-    /// Chooses free GPUs for these resources. The result is empty if the agent does not know its GPUs.
+    /// Chooses as many free GPUs as `resources` contains. The result is empty if the agent does not know its GPUs.
     pub(crate) fn assign_gpus(&self, resources: &Resources) -> Vec<GpuDevice> {
         self.assign_free(resources, &mut None)
     }
 
     pub(crate) fn assign_gpus_to_all(&self, tasks: &[Arc<TaskInfo>]) -> BTreeMap<TaskId, Vec<GpuDevice>> {
         let mut free = None;
-        // Pinned GPUs go first, so that no other task of the launch takes them.
+        // First assign the GPUs that tasks request by name, so that no other task of the launch takes these GPUs.
         let pinned: Vec<_> = tasks.iter().map(|task| self.take_pinned(task, &mut free).unwrap_or_default()).collect();
         let assign = |(task, mut gpus): (&Arc<TaskInfo>, Vec<GpuDevice>)| {
             let count = task.resources.gpus().unwrap_or(0) - gpus.len();
@@ -31,7 +32,8 @@ impl Agent {
         tasks.iter().zip(pinned).filter_map(assign).collect()
     }
 
-    /// Removes a task's pinned GPUs from `free` and returns them, or says why the task cannot have them.
+    /// Takes the GPUs that a task requests by name (`pinned_gpus`) out of `free`, and returns them. The error says why
+    /// the task cannot have these GPUs.
     pub(crate) fn take_pinned(
         &self,
         task: &TaskInfo,
@@ -69,7 +71,8 @@ impl Agent {
         self.gpu_index(&name).unwrap_or(name)
     }
 
-    /// Takes the GPUs for these resources from `free`. If `free` is `None`, it is only computed when a GPU is needed.
+    /// Takes as many GPUs out of `free` as `resources` contains. `free` is a cache: if it is `None`, this function
+    /// computes the list of free GPUs, but only when a GPU is needed.
     pub(crate) fn assign_free(&self, resources: &Resources, free: &mut Option<Vec<GpuDevice>>) -> Vec<GpuDevice> {
         // An earlier release may have launched a task with a fraction of a GPU. Such a task gets no GPU of its own.
         self.take_free(resources.gpus().unwrap_or(0), free)
@@ -83,8 +86,9 @@ impl Agent {
         free.drain(..count.min(free.len())).collect()
     }
 
-    /// Takes the last free GPUs, and the avoided ones only if it must. Other tasks get the first GPUs, so the last ones
-    /// are the most likely to be free again later.
+    /// Takes `count` GPUs from the end of the list of free GPUs. A GPU that is listed in `avoided` is only taken if too
+    /// few other GPUs are free. Ordinary tasks get GPUs from the start of the list, so the GPUs at the end are the most
+    /// likely to be free again later.
     fn take_last(&self, count: usize, avoided: &[GpuDevice], free: &mut Option<Vec<GpuDevice>>) -> Vec<GpuDevice> {
         let avoided: Vec<_> = avoided.iter().map(|gpu| self.canonical_name(gpu)).collect();
         let free = free.get_or_insert_with(|| self.free_gpus());
@@ -98,7 +102,8 @@ impl Agent {
     }
 
     fn free_gpus(&self) -> Vec<GpuDevice> {
-        // An earlier run of the agent may have assigned a GPU by its index, because it did not know the UUID yet.
+        // Compare GPUs by their index. Before a restart, the agent may have assigned a GPU by its index, because the
+        // GPU's UUID was not known yet.
         let identity = |gpu: &GpuDevice| self.gpu_index(gpu).unwrap_or_else(|| gpu.clone());
         let held: BTreeSet<GpuDevice> = self.held_gpus().map(identity).collect();
         self.config.gpus.iter().flatten().filter(|gpu| !held.contains(&identity(gpu))).cloned().collect()
@@ -114,8 +119,9 @@ impl Agent {
         tasks.flat_map(|task| &task.gpus).chain(executors.flat_map(|executor| &executor.gpus))
     }
 
-    /// Assigns GPUs to the tasks and executors that an earlier release launched without an assignment. Otherwise, new
-    /// tasks could get the same GPUs.
+    /// Assigns GPUs to the tasks and executors that an earlier release launched with `gpus` resources, but without
+    /// choosing devices. Otherwise, the agent would count the GPUs that these processes use as free, and could give the
+    /// same GPUs to new tasks.
     pub(crate) fn assign_missing_gpus(&mut self) {
         let mut free = Some(self.free_gpus());
         for (framework, id) in self.frameworks.all_executors() {
@@ -138,9 +144,9 @@ impl Agent {
         }
     }
 
-    /// Adds the variables that let a task see its own GPUs and no others.
+    /// Adds the environment variables that let a task see its own GPUs and no others.
     pub(crate) fn with_gpu_variables(&self, info: Arc<TaskInfo>, gpus: &[GpuDevice]) -> Arc<TaskInfo> {
-        // An agent that does not know its GPUs has nothing to hide.
+        // If the agent does not know the machine's GPUs, it does not hide any GPU from tasks.
         if self.config.gpus.is_none() {
             return info;
         }
@@ -150,8 +156,9 @@ impl Agent {
         Arc::new(info)
     }
 
-    /// Sets the variables through which programs find these GPUs. They override the user's values, which may come from
-    /// another machine. If a process can open only its own GPUs, the built-in executor renumbers them later.
+    /// Sets the environment variables that tell a program to use these GPUs. The variables override values from the
+    /// user, because such values may come from another machine. If a process can open only its own GPUs, the built-in
+    /// executor later renumbers the GPUs in these variables.
     pub(crate) fn set_gpu_variables(
         &self,
         environment: &mut BTreeMap<String, String>,
@@ -164,7 +171,8 @@ impl Agent {
             GpuDevice::RUNTIME_VARIABLE,
             if has_nvidia { comma_separated(gpus.iter().cloned()) } else { "void".to_owned() },
         );
-        // A container has no other GPUs, and numbers its own from 0.
+        // A container sees only the GPUs that were assigned to it, and numbers them from 0. It needs no further
+        // variables.
         if is_contained {
             return;
         }
@@ -183,7 +191,8 @@ impl Agent {
         set(GpuDevice::CUDA_VARIABLE, visible);
     }
 
-    /// The index of a GPU, or else its position among those of the agent.
+    /// Returns the machine-wide index of a GPU. If the index is unknown, returns the GPU's position in the agent's
+    /// list.
     fn gpu_number(&self, gpu: &GpuDevice) -> GpuDevice {
         let written = || gpu.to_string().parse().ok();
         let position = || self.config.gpus.iter().flatten().position(|own| own == gpu);

@@ -1,4 +1,4 @@
-//! Wipes persistent volumes. Their data is only removed when a master orders it.
+//! Wipes persistent volumes. The agent only removes a volume's data on a master's order.
 
 use crate::{Agent, Body, timers::Timer};
 use proto_types::{TaskInfo, VolumeId, link::FromAgent};
@@ -8,8 +8,8 @@ use std::time::Duration;
 const RETRY: Duration = Duration::from_secs(10);
 
 impl Agent {
-    /// Starts wiping the volumes. A running wipe is not repeated, because the second one could hit a new volume with
-    /// the same id.
+    /// Starts wiping the volumes. A volume that is already being wiped is skipped, because the second wipe could remove
+    /// the data of a new volume with the same id.
     pub(crate) fn on_wipe(&mut self, volumes: Vec<VolumeId>) {
         for volume in volumes {
             if self.wiping.insert(volume.clone()) {
@@ -18,8 +18,8 @@ impl Agent {
         }
     }
 
-    /// Wipes a volume, or tries again later if it is in use. The master should only order this for unused volumes, but
-    /// a mistake there must not remove the data of a running task.
+    /// Wipes a volume, or tries again later if the volume is in use. The master should only order a wipe for unused
+    /// volumes, but a bug in the master must not remove the data of a running task.
     pub(crate) fn wipe(&mut self, volume: VolumeId) {
         if self.task_using(&volume).is_some() || self.in_transfer.contains(&volume) {
             self.timers.set(self.now.monotonic + RETRY, Timer::Wipe(volume));
@@ -32,7 +32,7 @@ impl Agent {
         self.running_tasks().find(|task| task.own_volumes().chain(task.borrowed_volumes()).any(|used| used == volume))
     }
 
-    /// Why a volume cannot be exported or imported now.
+    /// Says why a volume cannot be exported or imported now, or returns `None` if nothing prevents the transfer.
     #[must_use]
     pub fn transfer_conflict(&self, volume: &VolumeId) -> Option<String> {
         if self.wiping.contains(volume) {
@@ -57,8 +57,9 @@ impl Agent {
             if self.in_transfer.contains(volume) {
                 return Some(format!("volume {volume} is being exported or imported; launch again afterwards"));
             }
-            // This happens with masters of the first release. They offer a group's volume as soon as the task that owns
-            // it has ended, even if another task still mounts it.
+            // Masters of Proffer's first release can cause this conflict. They offer a task group's volume again as
+            // soon as the task that owns the volume has ended, even if another task of the group still mounts the
+            // volume.
             let borrower = self.running_tasks().find(|other| other.borrowed_volumes().any(|used| used == volume))?;
             Some(format!("task {} still mounts volume {volume}; launch again when it has ended", borrower.id))
         })

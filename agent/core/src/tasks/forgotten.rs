@@ -1,4 +1,5 @@
-//! The ids of ended tasks that the agent no longer keeps. None of these tasks may start again.
+//! The ids of tasks that have ended, and whose records the agent has removed. The agent refuses to start these tasks
+//! again.
 
 use proto_types::{FrameworkId, TaskId, TaskKey};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

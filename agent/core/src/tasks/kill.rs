@@ -1,4 +1,5 @@
-//! Kills tasks: queued ones at once, running ones through their executor as soon as it is connected.
+//! Kills tasks. The agent ends a queued task at once. For a running task, the agent sends the kill to the executor as
+//! soon as the executor is connected.
 
 use crate::{
     Agent, ConnectionId,
@@ -16,8 +17,9 @@ use std::{collections::BTreeMap, time::Duration};
 /// The message for a task that is killed before any executor has seen it.
 const KILLED_EARLY: &str = "killed before it was started";
 
-/// The extra time that a custom executor gets to stop a task, after the drain time and the grace period. It is
-/// generous, because killing the executor also ends its other tasks.
+/// The extra time that a custom executor gets to stop a task, after the drain time and the grace period. If the
+/// executor needs longer, the agent kills the executor. The margin is generous, because killing the executor also ends
+/// the executor's other tasks.
 const SLOW_KILL_MARGIN: Duration = Duration::from_secs(20);
 
 impl Agent {
@@ -46,7 +48,8 @@ impl Agent {
         }
     }
 
-    /// Marks tasks as reclaimed. The agent puts that reason into their updates, because a new leader would not know it.
+    /// Records that the master kills these tasks to reclaim their resources for another role. The agent puts this
+    /// reason into the tasks' status updates, because a newly elected master would not know why the tasks were killed.
     pub(crate) fn mark_reclaimed(&mut self, framework: &FrameworkId, tasks: &[TaskId]) {
         for task in tasks {
             if let Some(task) =
@@ -57,8 +60,9 @@ impl Agent {
         }
     }
 
-    /// Completes a kill policy with the task's and the agent's defaults, and limits its total time. The drain time is
-    /// shortened first, and then the grace period.
+    /// Fills the unset fields of a kill policy from the task's own policy, and then from the agent's defaults. If the
+    /// drain time and the grace period together exceed `max_time`, the drain time is shortened first, and then the
+    /// grace period.
     fn limit_kill_policy(&self, key: &TaskKey, given: KillPolicy, max_time: Duration) -> KillPolicy {
         let own = self.frameworks.task(key).and_then(|task| task.info.as_ref()).map(|info| info.kill_policy);
         let policy = given.or(own.unwrap_or_default());
@@ -67,15 +71,16 @@ impl Agent {
         KillPolicy { drain: Some(drain), grace: Some(grace) }
     }
 
-    /// Sets the deadline for a kill that is sent now. The drain time and the grace period start when the executor gets
-    /// the kill.
+    /// Sets the deadline by which a custom executor must have stopped a task whose kill is being sent now. The deadline
+    /// counts from now, because the drain time and the grace period only start when the executor gets the kill.
     fn limit_sent_kill(&mut self, key: &TaskKey, policy: KillPolicy) {
         let KillPolicy { drain, grace } = self.limit_kill_policy(key, policy, Duration::MAX);
         self.limit_kill(key, [drain, grace].into_iter().flatten().fold(SLOW_KILL_MARGIN, Duration::saturating_add));
     }
 
-    /// Sets the deadline by which a custom executor must have stopped a task, so that a hanging executor cannot keep it
-    /// running. An earlier deadline stays. The built-in executor needs none, because it sends SIGKILL by itself.
+    /// Sets the deadline by which a custom executor must have stopped a task, so that a hanging executor cannot keep
+    /// the task running. If the task already has an earlier deadline, that deadline stays. The built-in executor needs
+    /// no deadline, because it sends SIGKILL by itself.
     fn limit_kill(&mut self, key: &TaskKey, max_time: Duration) {
         let due = self.now.monotonic + max_time.saturating_add(self.config.shutdown_grace);
         let runs_on_custom_executor = |task: &&Task| !task.is_over() && !task.executor.is_built_in();
@@ -91,7 +96,7 @@ impl Agent {
         }
     }
 
-    /// Kills a custom executor and all its processes, because it has not stopped a task in time.
+    /// Kills a custom executor and all its processes, because the executor has not stopped a task in time.
     pub(crate) fn on_kill_limit(&mut self, key: &TaskKey) {
         let Some(task) = self.frameworks.task(key).filter(|task| !task.is_over()) else { return };
         let id = task.executor.clone();
@@ -103,7 +108,7 @@ impl Agent {
         self.kill_executor(&key.framework, &id, Some((Reason::ExecutorTerminated, message)));
     }
 
-    /// Records the kill. If the task's executor must be told now, returns its connection.
+    /// Records that the task must be killed. Returns the executor's connection if the caller must send the kill now.
     pub(crate) fn kill(&mut self, key: &TaskKey, policy: KillPolicy, reason: Reason) -> Option<ConnectionId> {
         let Some(task) = self.frameworks.task(key) else {
             if !self.end_successor(key, TaskState::Killed, reason, KILLED_EARLY)
@@ -130,7 +135,7 @@ impl Agent {
         connection
     }
 
-    /// Ends a task that its executor has never seen, together with the rest of its group.
+    /// Kills a task that was never sent to its executor. The other tasks of the same task group are killed too.
     fn kill_queued(&mut self, key: &TaskKey, reason: Reason) {
         let group = self.frameworks.task(key).and_then(|task| task.group);
         let members = group.and_then(|group| self.frameworks.members.get(&group).cloned());
@@ -139,7 +144,7 @@ impl Agent {
         }
     }
 
-    /// Tells an executor that has just connected of the kills that it missed.
+    /// Sends a newly connected executor the kills that were requested while it was disconnected.
     pub(crate) fn send_kills(&mut self, connection: ConnectionId, keys: &[TaskKey]) {
         let mut kills: BTreeMap<KillPolicy, Vec<TaskId>> = BTreeMap::new();
         for key in keys {
@@ -153,8 +158,9 @@ impl Agent {
         }
     }
 
-    /// Passes a control to the built-in executor. An executor outlives an upgrade of its agent, so it may only
-    /// understand the text form.
+    /// Passes a `TaskControl`, such as a new time limit for a task, to the built-in executor. An executor keeps running
+    /// when its agent is upgraded, so the executor may be of an older release that only understands the message as
+    /// text.
     pub(crate) fn on_control_task(&mut self, framework: &FrameworkId, control: TaskControl) {
         if control.drops_successors {
             let first = TaskKey { framework: framework.clone(), task: control.task.clone() };

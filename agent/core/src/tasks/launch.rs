@@ -1,4 +1,5 @@
-//! Checks launches against the free resources, writes them to the journal, and hands them to their executor.
+//! Checks launches against the free resources, writes the launches to the journal, and sends the tasks to their
+//! executor.
 
 use crate::{
     Agent, ConnectionId,
@@ -61,8 +62,8 @@ impl Agent {
         self.record_launch(record);
     }
 
-    /// Returns the tasks whose ids are new on this agent. It skips a task that the agent already has, and refuses one
-    /// whose id belongs to a forgotten task.
+    /// Returns the tasks whose ids are new on this agent. A task that the agent already has is skipped silently. A task
+    /// that reuses the id of an ended and forgotten task is refused.
     fn filter_new_tasks(
         &mut self,
         framework: &FrameworkId,
@@ -174,8 +175,8 @@ impl Agent {
         accepted
     }
 
-    /// Refuses tasks that request a fraction of a GPU, and returns the others. Masters of the first release do not
-    /// check this.
+    /// Refuses tasks that request a fraction of a GPU, and returns the other tasks. The agent has to check this,
+    /// because masters of Proffer's first release accept such tasks.
     fn refuse_fractional_gpus(
         &mut self,
         framework: &FrameworkId,
@@ -212,8 +213,9 @@ impl Agent {
         Vec::new()
     }
 
-    /// Tells the master that a custom executor has exited, if it was not started because all its tasks were refused.
-    /// The master has counted the executor's resources since it sent the launch.
+    /// Handles a launch whose tasks were all refused. If the launch would have started a custom executor, this tells
+    /// the master that the executor has exited. The master needs that message to free the executor's resources, which
+    /// it has counted as used since it sent the launch.
     fn refuse_executor(&mut self, framework: &FrameworkId, executor: &ExecutorId) {
         if !executor.is_built_in() && self.frameworks.executor(framework, executor).is_none() {
             let message = "none of its tasks was accepted".to_owned();
@@ -223,8 +225,8 @@ impl Agent {
         }
     }
 
-    /// Sends a terminal update for a task that was never launched here. The task stays in the table until that update
-    /// is acknowledged.
+    /// Sends a terminal status update for a task that this agent never started. The agent keeps a record of the task
+    /// until the update is acknowledged.
     pub(crate) fn report_not_launched(
         &mut self,
         key: &TaskKey,
@@ -264,8 +266,8 @@ impl Agent {
         }
     }
 
-    /// Returns the task's built-in executor if it lacks a current capability. Such an executor would silently ignore
-    /// the newer features of the task.
+    /// Returns the task's built-in executor if that executor is of an older release and lacks a capability of this
+    /// release. Such an executor would silently ignore the newer features of the task.
     fn outdated_executor_of(&self, key: &TaskKey) -> Option<(FrameworkId, ExecutorId)> {
         let task = self.frameworks.task(key)?;
         let executor = self.frameworks.executor(&key.framework, &task.executor)?;
@@ -276,7 +278,8 @@ impl Agent {
     /// Sends tasks to their executor. Each task group gets a message of its own.
     pub(crate) fn deliver(&mut self, connection: ConnectionId, keys: Vec<TaskKey>) {
         if let Some((framework, executor)) = keys.iter().find_map(|key| self.outdated_executor_of(key)) {
-            // The executor's replacement adopts the running tasks, and then gets these new ones.
+            // Kill the outdated executor. Its replacement first adopts the running tasks, and then gets the tasks in
+            // `keys`.
             return self.kill_executor(&framework, &executor, None);
         }
         let mut parts: BTreeMap<Option<crate::tasks::GroupId>, (Option<crate::LogIndex>, Vec<TaskLaunch>)> =
@@ -300,7 +303,8 @@ impl Agent {
         }
         for (group, (written, tasks)) in parts {
             if group.is_some() {
-                // A group is never split. It fits into one message, because it arrived in one.
+                // The agent never splits a task group. The group fits into one message, because it arrived in one
+                // message.
                 self.send_to_executor(written, connection, ToExecutor::Launch { tasks, group: true });
                 continue;
             }

@@ -22,17 +22,18 @@ pub(crate) struct GroupId(pub(crate) u64);
 pub(crate) enum Delivery {
     /// The task waits for its executor, and was never sent.
     Queued,
-    /// The task was sent to the executor's current process. After a restart, the agent assumes this, because the
-    /// journal does not record deliveries.
+    /// The task was sent to the executor's current process. After the agent restarts, it assumes this state for the
+    /// tasks in the journal, because the journal does not record whether a task was sent.
     Sent,
-    /// The task may have been sent to an earlier process of the executor, so it must not be started again.
+    /// The task may have been sent to an earlier process of the executor. The current process may adopt the task, but
+    /// must not start it again.
     Orphaned,
 }
 
 /// A task that has not ended, or that still has unacknowledged updates.
 #[derive(Debug)]
 pub(crate) struct Task {
-    /// The task's description. It is dropped when the task ends.
+    /// The task's description, or `None` once the task has ended.
     pub(crate) info: Option<Arc<TaskInfo>>,
     pub(crate) executor: ExecutorId,
     pub(crate) role: Role,
@@ -40,21 +41,24 @@ pub(crate) struct Task {
     pub(crate) gpus: Vec<GpuDevice>,
     pub(crate) group: Option<GroupId>,
     pub(crate) delivery: Delivery,
-    /// Whether the executor was restarted after the task's launch. Snapshots keep that order, so that a replay marks
-    /// the task as orphaned.
+    /// Whether the executor was restarted after the task's launch. A snapshot then lists the launch before the
+    /// executor's last start, so that replaying the snapshot marks the task as `Delivery::Orphaned`.
     pub(crate) is_from_earlier_start: bool,
     pub(crate) latest: TaskStatus,
-    /// The executor's number of the latest accepted update. It returns to 0 with each start of the executor.
+    /// The number that the executor gave to the latest update that the agent accepted for this task. The agent resets
+    /// this field to 0 each time the executor starts.
     pub(crate) number: u64,
     pub(crate) unacknowledged: UpdateQueue,
     pub(crate) sequence: u64,
-    /// The journal record of the task's latest update, or else of its launch.
+    /// The journal record of the task's latest update, or the record of the task's launch if there is no update yet.
     pub(crate) written: Option<LogIndex>,
-    /// The requested kill. After several requests, it has the shortest times of them all.
+    /// The kill policy, if a kill was requested. After several requests, this holds the shortest drain time and the
+    /// shortest grace period that any request asked for.
     pub(crate) kill: Option<KillPolicy>,
-    /// The deadline by which a custom executor must have stopped the task. It stays set after the timer has fired.
+    /// The timer for the deadline by which a custom executor must have stopped the task. The field stays set after the
+    /// timer has fired.
     pub(crate) kill_limit: Option<TimerKey>,
-    /// Whether the master kills the task to make room for another role's guarantee.
+    /// Whether the master kills the task to free resources for another role's guarantee.
     pub(crate) is_reclaimed: bool,
     pub(crate) retry: Option<TimerKey>,
     pub(crate) retries: u32,

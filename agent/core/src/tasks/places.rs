@@ -1,13 +1,13 @@
-//! Remembers the places of ended tasks, which are the resources that the master keeps for their replacements. A new
-//! leader learns them from the agent's registration.
+//! Remembers the resources of ended tasks that the master holds back for replacement tasks. The resources of one such
+//! task are called its place. The agent lists the places when it registers, so that a newly elected master knows them.
 
 use proto_types::{FrameworkId, Resources, Role, TaskInfo, TaskKey, link::KeptPlace, time::Monotonic};
 use std::collections::VecDeque;
 
-/// Beyond this number, the agent forgets the oldest place.
+/// The maximum number of ended tasks whose resources the agent remembers. At this limit, it forgets the oldest entry.
 const PLACES_MAX: usize = 1024;
 
-/// The places of ended tasks, the oldest first.
+/// The ended tasks whose resources the master holds back for replacements, the oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Places(VecDeque<Place>);
 
@@ -34,8 +34,9 @@ impl Places {
         });
     }
 
-    /// Forgets the oldest place of this framework and role that has the same amounts as the new task. Places with other
-    /// amounts belong to other apps.
+    /// Treats a newly launched task as the replacement of an ended task, and forgets the entry of that ended task. It
+    /// picks the oldest entry with the same framework, role and resource amounts. Entries with other amounts belong to
+    /// other apps.
     pub(crate) fn on_launched(&mut self, framework: &FrameworkId, role: &Role, task: &TaskInfo, now: Monotonic) {
         self.expire(now);
         let is_own = |place: &Place| place.key.framework == *framework && place.role == *role;

@@ -1,7 +1,9 @@
-//! Successors wait here until the task before them has ended, and are then launched like any other task.
+//! Queues successors. A successor is a task that waits on the agent until the task before it has ended, and is then
+//! launched like any other task. A first task and its successors form a chain.
 //!
-//! A waiting successor counts as a launch that has not arrived yet. It is not in the journal, and the agent forgets it
-//! when the link to the master ends. The master drops it when the agent registers without it.
+//! The agent treats a waiting successor like a launch that has not arrived yet. The successor is not in the journal,
+//! and the agent forgets the successor when the connection to the master ends. The next registration then lacks the
+//! successor, so the master drops the successor too.
 
 use crate::{
     Agent, LogIndex,
@@ -18,12 +20,12 @@ use std::{
 
 #[derive(Debug, Default)]
 pub(crate) struct Chains {
-    /// The chains, by the key of their first task.
+    /// Each chain of successors, indexed by the key of the chain's first task.
     by_first_task: BTreeMap<TaskKey, Chain>,
     waiting: BTreeMap<TaskKey, Successor>,
-    /// The chains whose next successor may be able to start.
+    /// The chains to check, because their next waiting task may be able to start now.
     to_advance: Vec<TaskKey>,
-    /// Updates that the master gets later, together with others.
+    /// Status updates that the agent holds back, in order to send them to the master in one batch.
     deferred: Vec<(FrameworkId, TaskStatus)>,
     /// The last journal record that the deferred updates depend on.
     deferred_written: Option<LogIndex>,
@@ -31,9 +33,10 @@ pub(crate) struct Chains {
 
 #[derive(Debug)]
 struct Chain {
-    /// The task that was launched last.
+    /// The most recently launched task of the chain.
     current: TaskId,
-    /// The successors in launch order. Killed successors stay in this queue, and are skipped.
+    /// The waiting tasks, in launch order. The id of a killed task stays in this queue, and is skipped when its turn
+    /// comes.
     queue: VecDeque<TaskId>,
     expiry: TimerKey,
 }
@@ -45,7 +48,8 @@ struct Successor {
     user: Option<String>,
 }
 
-/// Returns the key of the first task in this task's chain. For a task that is not a successor, that is its own key.
+/// Returns the key of the first task in the chain that `task` belongs to. If `task` is not a successor, returns the key
+/// of `task` itself.
 fn chain_of(framework: &FrameworkId, task: &TaskInfo) -> TaskKey {
     let first = task.successor_of().and_then(|first| TaskId::new(first).ok());
     TaskKey { framework: framework.clone(), task: first.unwrap_or_else(|| task.id.clone()) }
@@ -58,13 +62,15 @@ impl Chains {
         }
     }
 
-    /// Whether a successor waits behind this task. If so, the task's end frees no resources for the master.
+    /// Whether another task is queued to start when this task ends. In that case, the queued task takes over the
+    /// resources, so the end of this task gives the master nothing to offer.
     pub(crate) fn has_successor(&self, framework: &FrameworkId, task: &TaskInfo) -> bool {
         !self.by_first_task.is_empty()
             && self.by_first_task.get(&chain_of(framework, task)).is_some_and(|chain| !chain.queue.is_empty())
     }
 
-    /// Holds updates back until other updates are sent, the chain ends, or the next tick comes.
+    /// Holds status updates back. The agent sends them with the next update that cannot wait, when a chain of
+    /// successors ends, or at the next tick.
     pub(crate) fn defer(&mut self, written: Option<LogIndex>, updates: Vec<(FrameworkId, TaskStatus)>) {
         self.deferred.extend(updates);
         self.deferred_written = self.deferred_written.max(written);
@@ -76,7 +82,8 @@ impl Chains {
 }
 
 impl Agent {
-    /// Launches the tasks of a master's message, except for the successors among them, which are queued.
+    /// Handles a launch from the master. A task that is marked as a successor is queued until the task before it has
+    /// ended. All other tasks are launched now.
     pub(crate) fn on_launch(&mut self, mut order: AgentLaunch) {
         let Launch { executor, tasks, group } = &mut order.launch;
         let may_wait = executor.is_none() && !*group;
@@ -90,8 +97,8 @@ impl Agent {
         self.launch(order);
     }
 
-    /// Adds a successor to its chain. A large launch arrives in parts, so the chain may already exist, and its first
-    /// task may already have ended.
+    /// Queues a successor at the end of its chain. A large launch arrives in several messages, so the chain may already
+    /// exist, and the chain's first task may already have ended.
     fn enqueue_successor(&mut self, framework: &FrameworkId, successor: Successor) {
         let key = TaskKey { framework: framework.clone(), task: successor.info.id.clone() };
         if self.chains.waiting.contains_key(&key) || self.frameworks.task(&key).is_some() {
@@ -114,7 +121,7 @@ impl Agent {
 
     pub(crate) fn advance_chains(&mut self) {
         while let Some(first) = self.chains.to_advance.pop() {
-            // Any ended task is queued here, including one without a chain.
+            // `to_advance` also lists ended tasks that have no successors. Skip these tasks.
             let Some(chain) = self.chains.by_first_task.get_mut(&first) else { continue };
             let key = |task: &TaskId| TaskKey { framework: first.framework.clone(), task: task.clone() };
             if self.frameworks.task(&key(&chain.current)).is_some_and(|task| !task.is_over()) {
@@ -130,12 +137,12 @@ impl Agent {
             chain.current = info.id.clone();
             let launch = Launch { executor: None, tasks: vec![info], group: false };
             self.launch(AgentLaunch { framework: first.framework.clone(), user, role, launch });
-            // Check the chain again, because the next successor must start if this one was refused.
+            // Check the chain again. If the agent has just refused this task, the next task in the chain must start.
             self.chains.to_advance.push(first);
         }
     }
 
-    /// Drops the successors of a chain that have waited for too long.
+    /// Drops a chain's queued tasks, because they have waited too long for the running task to end.
     pub(crate) fn on_chain_expired(&mut self, first: &TaskKey) {
         let Some(chain) = self.chains.by_first_task.get(first) else {
             debug_assert!(false, "a chain's timer is cancelled when the chain is removed");
@@ -154,14 +161,16 @@ impl Agent {
         }
     }
 
-    /// Reports the end of a waiting successor. Returns false if no such successor waits.
+    /// Removes a successor that is still queued, and sends a terminal update for it. Returns false if the task is not
+    /// queued as a successor.
     pub(crate) fn end_successor(&mut self, key: &TaskKey, state: TaskState, reason: Reason, message: &str) -> bool {
         let Some(successor) = self.chains.waiting.remove(key) else { return false };
         self.report_not_launched(key, &ExecutorId::built_in(), &successor.role, state, reason, message);
         true
     }
 
-    /// Forgets all chains when the link to the master ends. The next registration contains the deferred updates.
+    /// Forgets all queued successors when the connection to the master ends. The status updates that were held back for
+    /// batching are not lost, because the next registration contains them.
     pub(crate) fn forget_chains(&mut self) {
         for chain in std::mem::take(&mut self.chains).by_first_task.into_values() {
             self.timers.cancel(Some(chain.expiry));

@@ -6,11 +6,12 @@ use proto_types::{
 };
 use std::{collections::VecDeque, ops::Deref};
 
-/// The limits on the number and size of one task's unacknowledged updates. A task only reaches them if its executor
-/// keeps reporting progress while the scheduler is away.
+/// The limits on the number and total size of one task's unacknowledged updates. A task only reaches these limits if
+/// its executor keeps reporting progress while the scheduler is disconnected.
 const UPDATES_MAX: Bounds = Bounds { count: 64, weight: BATCH_MAX / 2 };
 
-/// The higher limits that apply if any of the updates carries data, which may be results that the scheduler needs.
+/// The higher limits that apply if any of a task's updates has content in its `data` field. That data may be a result
+/// that the scheduler needs.
 const UPDATES_WITH_DATA_MAX: Bounds = Bounds { count: 10_000, weight: 8 * BATCH_MAX };
 
 struct Bounds {
@@ -18,7 +19,7 @@ struct Bounds {
     weight: usize,
 }
 
-/// Updates in the order of their numbers, with their total size and the count of those that carry data.
+/// A task's updates, ordered by sequence number. The queue also tracks their total size, and how many carry data.
 #[derive(Debug, Default)]
 pub(crate) struct UpdateQueue {
     updates: VecDeque<TaskStatus>,
@@ -41,7 +42,7 @@ impl UpdateQueue {
         self.updates.push_back(status);
     }
 
-    /// Drops the updates up to this number.
+    /// Drops the updates up to and including this sequence number.
     pub(crate) fn acknowledge(&mut self, sequence: u64) {
         while let Some(status) = self.updates.pop_front_if(|status| status.sequence <= sequence) {
             self.weight -= status.weight();
@@ -49,8 +50,9 @@ impl UpdateQueue {
         }
     }
 
-    /// If the queue is over its limits, returns the number up to which updates must be dropped. That shrinks the queue
-    /// to half of the limits. The newest update always stays, because it has the task's current state.
+    /// If the queue exceeds its limits, returns the sequence number up to which the caller must drop updates. Dropping
+    /// these updates shrinks the queue to half of the limits. The newest update always stays, because it has the task's
+    /// current state.
     pub(crate) fn surplus(&self) -> Option<u64> {
         let limits = if self.with_data > 0 { UPDATES_WITH_DATA_MAX } else { UPDATES_MAX };
         if self.updates.len() <= limits.count && self.weight <= limits.weight {

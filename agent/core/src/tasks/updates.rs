@@ -21,8 +21,8 @@ use proto_types::{
 use std::collections::BTreeMap;
 
 impl Agent {
-    /// Handles an executor's updates, and acknowledges each once it is journalled. Ignored updates are acknowledged
-    /// too, so that the executor stops sending them.
+    /// Handles an executor's status updates, and acknowledges each update once it is journalled. The agent also
+    /// acknowledges updates that it ignores, so that the executor stops sending them.
     pub(crate) fn on_updates(
         &mut self,
         connection: ConnectionId,
@@ -49,8 +49,9 @@ impl Agent {
             ended.extend(self.frameworks.task(&key).filter(|task| task.is_over()).map(|_| key));
         }
         if can_wait {
-            // Batch the updates of a chain. A message costs the master and the scheduler more than a short task costs
-            // the agent.
+            // Each of these tasks has a successor queued behind it, so the updates can wait for a batch. For short
+            // tasks, a message per update would cost the master and the scheduler more than running the task costs the
+            // agent.
             self.chains.defer(written, accepted);
         } else {
             self.send_updates(written, accepted);
@@ -63,7 +64,8 @@ impl Agent {
         }
     }
 
-    /// Journals an executor's update and returns it, unless it is a duplicate or is not allowed.
+    /// Journals an executor's status update, and returns the update. Returns `None` for a duplicate or a forbidden
+    /// update.
     fn take_update(
         &mut self,
         key: &TaskKey,
@@ -73,8 +75,8 @@ impl Agent {
     ) -> Option<TaskStatus> {
         let twice = self.breaks(Switch::TakeUpdatesTwice);
         let task = self.frameworks.task(key)?;
-        // A restarted built-in executor reports DROPPED if a task's container was removed. A task that has run must
-        // fail instead.
+        // A restarted built-in executor reports DROPPED if it finds that a task's container was removed. DROPPED is
+        // wrong for a task that has already run, so the agent reports FAILED instead.
         if executor.is_built_in() && status.state == TaskState::Dropped && !task.latest.state.may_become(status.state) {
             status.state = TaskState::Failed;
         }
@@ -88,8 +90,8 @@ impl Agent {
         if status.timestamp == Wall(0) {
             status.timestamp = self.now.wall;
         }
-        // The task's output is sent to the master, but not kept in the journal or the tables, because the sandbox
-        // already has it.
+        // The agent sends the task's output to the master, but does not keep the output in the journal or in memory,
+        // because the sandbox already has a copy.
         let is_wanted = status.state.is_terminal() && task.info.as_ref().is_some_and(|info| info.reports_output());
         let output = status.take_output().filter(|_| is_wanted);
         self.note_machine_fault(executor, &mut status);
@@ -150,8 +152,9 @@ impl Agent {
         status
     }
 
-    /// Remembers the place of an ended task. It skips reclaimed tasks, and frameworks that are shutting down, because
-    /// they launch no replacement here.
+    /// Remembers the resources of an ended task, which the master may hold back for a replacement task. No replacement
+    /// will start here if the task was killed for another role's guarantee, or if its framework is shutting down. Such
+    /// tasks are skipped.
     fn remember_place(&mut self, key: &TaskKey) {
         let framework = self.frameworks.by_id.get(&key.framework).filter(|known| known.state == FrameworkState::Active);
         let Some(task) = framework.and_then(|framework| framework.tasks.get(&key.task)) else { return };
@@ -160,7 +163,7 @@ impl Agent {
         }
     }
 
-    /// Applies an update to the tables. A replay of the journal uses this too.
+    /// Applies a status update to the agent's in-memory state. Replaying the journal also calls this function.
     pub(crate) fn apply_update(&mut self, key: &TaskKey, number: u64, status: TaskStatus, written: Option<LogIndex>) {
         let terminal = status.state.is_terminal();
         let Some(task) = self.frameworks.change_task(key) else {
@@ -188,7 +191,8 @@ impl Agent {
         }
     }
 
-    /// If the task has ended, forgets it when its framework is abandoned, and checks whether its executor is idle now.
+    /// Cleans up if the task has ended. If the agent was marked as GONE, it forgets the task without waiting for an
+    /// acknowledgement. The agent also checks whether the task's executor is idle now.
     fn after_task_end(&mut self, key: &TaskKey) {
         let Some(framework) = self.frameworks.by_id.get(&key.framework) else { return };
         let Some(task) = framework.tasks.get(&key.task).filter(|task| task.is_over()) else { return };
@@ -204,7 +208,7 @@ impl Agent {
         self.send_updates(None, Vec::new());
     }
 
-    /// Sends the deferred updates, followed by these new ones.
+    /// Sends the status updates that were held back for batching, followed by the updates in `newest`.
     fn send_updates(&mut self, written: Option<LogIndex>, newest: Vec<(FrameworkId, TaskStatus)>) {
         let (deferred_written, mut updates) = self.chains.take_deferred();
         let written = written.max(deferred_written);
@@ -239,13 +243,13 @@ impl Agent {
         self.frameworks.remove_if_empty(&key.framework);
     }
 
-    /// Drops a task's updates up to this number, as if they were acknowledged.
+    /// Drops a task's updates up to this sequence number, as if the scheduler had acknowledged them.
     fn drop_updates(&mut self, key: &TaskKey, sequence: u64) {
         self.append(Fact::UpdateAcknowledged { key: key.clone(), sequence });
         self.apply_acknowledgement(key, sequence);
     }
 
-    /// Applies an acknowledgement to the tables. A replay of the journal uses this too.
+    /// Applies an acknowledgement to the agent's in-memory state. Replaying the journal also calls this function.
     pub(crate) fn apply_acknowledgement(&mut self, key: &TaskKey, sequence: u64) {
         let Some(task) = self.frameworks.change_task(key) else { return };
         task.unacknowledged.acknowledge(sequence);
@@ -263,8 +267,8 @@ impl Agent {
         }
     }
 
-    /// Sets the timer that sends a task's unacknowledged updates again, with the shortest delay. A running timer is
-    /// only replaced if the caller asks for that.
+    /// Sets the timer that resends a task's unacknowledged updates, using the shortest retry delay. If the timer is
+    /// already running, it is only replaced if `reset` is true.
     pub(crate) fn schedule_retry(&mut self, key: &TaskKey, reset: bool) {
         let first = self.config.retry_min;
         let now = self.now.monotonic;
@@ -305,8 +309,8 @@ impl Agent {
         self.send_updates(written, unacknowledged);
     }
 
-    /// Reports a task as DROPPED that the master expects here, but that never arrived. A forgotten task needs no
-    /// report, because its end was already acknowledged.
+    /// Sends DROPPED for a task that the master expects on this agent, but whose launch never arrived. If the agent has
+    /// run the task and then forgotten it, nothing is sent, because the task's end was already acknowledged.
     pub(crate) fn report_missing(&mut self, key: &TaskKey) {
         if self.forgotten.contains(key) {
             return;

@@ -12,11 +12,12 @@ use std::{
     time::Duration,
 };
 
-/// After this many consecutive rejected acceptances, the session returns offers with a filter. Otherwise a scheduler
-/// that repeats a mistake would be offered the same agent in an endless loop.
+/// When the session itself rejects a scheduler's tasks, it returns the offers without a filter. After this many
+/// rejections in a row, it sets a filter. Otherwise, a scheduler that repeats a mistake would be offered the same agent
+/// in an endless loop.
 const REJECTED_ACCEPTANCES_MAX: u32 = 16;
 
-/// Lets the master offer the resources again at once.
+/// A filter of zero seconds, which lets the master offer the resources again at once.
 const NO_FILTER: Filters = Filters { refuse: Duration::ZERO };
 
 impl Session {
@@ -67,7 +68,8 @@ impl Session {
         self.calls.accept(acceptance);
     }
 
-    /// Rejects the invalid tasks of a launch, and returns the rest. One invalid task rejects its whole group.
+    /// Rejects the invalid tasks of a launch, and returns a launch with the remaining tasks. If one task of a task
+    /// group is invalid, the whole group is rejected.
     fn valid_part(&mut self, mut launch: Launch, seen: &mut BTreeSet<TaskId>) -> Option<Launch> {
         let mut valid = Vec::new();
         let mut refused = Vec::new();
@@ -112,7 +114,8 @@ impl Session {
         Some(reject(RejectionKind::OfferGone, message))
     }
 
-    /// Rejects all tasks. It also declines the offers that are still valid, because the scheduler considers them used.
+    /// Rejects all tasks of these acceptances. Also declines their offers that are still valid, because the scheduler
+    /// considers these offers used, and will not decline them itself.
     fn reject_all(&mut self, acceptances: &[Acceptance], rejection: &Rejection) {
         for task in task_ids(acceptances) {
             self.deliver(SchedulerEvent::Rejected { task: task.clone(), rejection: rejection.clone() });
@@ -127,7 +130,7 @@ impl Session {
         }
     }
 
-    /// Marks the acceptance's offers as used, and starts to track its tasks.
+    /// Marks the offers in `acceptance` as used, and starts to track the tasks that are launched on them.
     fn track_launches(&mut self, acceptance: &Acceptance) {
         let agent: Option<AgentId> = acceptance.offers.iter().filter_map(|offer| self.offers.remove(offer)).next();
         for task in acceptance.launches.iter().flat_map(|launch| &launch.tasks) {
@@ -149,14 +152,15 @@ impl Session {
             }
             answered.insert(task);
         }
-        // A task without a verdict may or may not be launched, so the session reconciles it.
+        // If the master's answer has no verdict for a task, the task may or may not have been launched. The session
+        // therefore reconciles the task.
         for task in task_ids(&accept.acceptances).filter(|task| !answered.contains(*task)) {
             self.on_outcome_unknown(task);
         }
         self.decline_unused(accept, &refused);
     }
 
-    /// Declines the offers of each acceptance whose tasks were all rejected. The session has forgotten these offers,
+    /// Declines the offers on which the master has rejected every task. The session has already forgotten these offers,
     /// but the master may still count them as outstanding.
     fn decline_unused(&mut self, accept: &Accept, refused: &BTreeSet<TaskId>) {
         for acceptance in &accept.acceptances {
@@ -167,8 +171,9 @@ impl Session {
         }
     }
 
-    /// Handles an Accept that the master refused as a whole. Older masters do that for a single task that they cannot
-    /// read. The session then sends the other tasks again, because they may only have been merged into the same call.
+    /// Handles an Accept that the master refused as a whole. Older masters refuse the whole call if they cannot read a
+    /// single task. The session then sends the other tasks again, because these tasks may be unrelated to the bad task,
+    /// and only share the call because the session merged several Accepts.
     pub(crate) fn on_accept_refused(&mut self, mut accept: Accept, refusal: &Refusal) {
         let (kind, field) = match refusal {
             Refusal::Unauthorized(_) => (RejectionKind::Unauthorized, String::new()),
@@ -192,8 +197,9 @@ impl Session {
         }
     }
 
-    /// Resolves the Accepts of earlier sessions. The tasks of unsent Accepts are rejected, and those sent in an earlier
-    /// epoch are reconciled. Accepts of this epoch stay for a retry, because the master remembers their verdicts.
+    /// Decides what happens to the unanswered Accepts when a new session starts. If an Accept was never sent, its tasks
+    /// are rejected. If it was sent to an earlier leader, its tasks are reconciled. If it was sent to the current
+    /// leader, it stays for a retry, because that leader remembers its verdicts.
     pub(crate) fn resolve_old_accepts(&mut self) {
         let epoch = self.epoch;
         for (accept, sent) in self.calls.take_accepts(|sent| sent != Some(epoch)) {
@@ -221,7 +227,8 @@ impl Session {
         }
     }
 
-    /// Reconciles a task whose launch may have failed. The scheduler gets no event until the master answers.
+    /// Reconciles a task whose launch may have failed. The scheduler gets no event about the task until the master
+    /// answers.
     fn on_outcome_unknown(&mut self, task: &TaskId) {
         if self.tasks.mark_unresolved(task) {
             self.queries.ask(task.clone(), self.tasks.agent_of(task), self.now, false);

@@ -2,12 +2,13 @@
 
 use proto_types::{TaskId, scheduling::Accept};
 
-/// A part of an Accept, as in `accepts[3].operations[0].launch.tasks[2].command`.
+/// The part of an Accept that a refusal points to, with a path such as
+/// `accepts[3].operations[0].launch.tasks[2].command`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RefusedPart {
     acceptance: usize,
-    /// The index of the launch, and the index of the task in it. Without a task, the whole launch was refused. Without
-    /// a launch, the whole acceptance was refused.
+    /// The index of the refused launch, and the index of the refused task within that launch. If the task index is
+    /// `None`, the whole launch was refused. If this whole field is `None`, the whole acceptance was refused.
     launch: Option<(usize, Option<usize>)>,
 }
 
@@ -21,7 +22,8 @@ impl RefusedPart {
         Some(Self { acceptance, launch: launch.map(|launch| (launch, task)) })
     }
 
-    /// Removes this part from the Accept, and returns the ids of its tasks. A task group is always removed whole.
+    /// Removes the refused part from the Accept, and returns the ids of the removed tasks. If the refused task is in a
+    /// task group, the whole group is removed.
     pub(crate) fn take_out(self, accept: &mut Accept) -> Option<Vec<TaskId>> {
         let acceptance = accept.acceptances.get_mut(self.acceptance)?;
         let Some((launch_index, task)) = self.launch else {

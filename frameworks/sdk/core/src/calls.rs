@@ -1,11 +1,12 @@
-//! Queues calls to the master, and tracks those in flight.
+//! Queues calls to the master, and tracks the calls in flight.
 //!
-//! Concurrent calls can overtake each other, so one rule keeps their order: the session sends a call only when all
-//! earlier calls are answered, unless they have the same [`Kind`].
+//! Concurrent calls can overtake each other. To keep their order, the session only sends a call when all earlier calls
+//! are answered. The exception is that calls of the same [`Kind`] may be in flight together.
 //!
-//! Three things enter the queue later than the scheduler asked for them. The kill of a task waits for the verdict on
-//! its launch, most changes of the demands wait for further changes, and the valid rest of a refused Accept is sent
-//! again as a new call.
+//! In three cases, a call enters the queue later than the scheduler made it. The kill of a task waits until the master
+//! has accepted the task's launch. Most changes of the scheduler's demands wait briefly, so that several changes share
+//! one call. And if the master refuses an Accept because of one bad part, the valid parts are queued again as a new
+//! call.
 
 use crate::{
     CallId, Effect, Session, Ticket,
@@ -23,14 +24,16 @@ use std::{
     time::Duration,
 };
 
-/// The maximum number of ordered calls in flight. More would not make the master faster, and fewer would leave it idle.
+/// The maximum number of calls from the ordered queue that may be in flight at once. A higher limit would not make the
+/// master faster, and a lower limit would leave the master idle.
 const IN_FLIGHT_MAX: usize = 32;
-/// The maximum number of Acknowledge calls in flight. Further acknowledgements are batched until one is answered.
+/// The maximum number of Acknowledge calls in flight. At the limit, the session collects further acknowledgements until
+/// the master answers one of these calls.
 const ACKNOWLEDGES_IN_FLIGHT_MAX: usize = 4;
 /// The pause between two Acknowledge calls. Batching saves many calls under load, and acknowledgements are not urgent.
 const ACKNOWLEDGE_PAUSE: Duration = Duration::from_millis(10);
-/// A batch of this many acknowledgements skips the pause. Otherwise the master could reach its limit of unacknowledged
-/// updates.
+/// When this many acknowledgements are waiting, the session sends them without the usual pause between Acknowledge
+/// calls. Otherwise, the master could reach its limit on unacknowledged updates.
 const ACKNOWLEDGE_GATHERED_MAX: usize = 200;
 /// The maximum number of Reconcile calls in flight.
 const RECONCILES_IN_FLIGHT_MAX: usize = 2;
@@ -38,16 +41,17 @@ const RECONCILES_IN_FLIGHT_MAX: usize = 2;
 const WEIGHT_MAX: usize = 512 * 1024;
 /// The maximum number of items in one Decline, Kill, Acknowledge or Reconcile.
 pub(crate) const ITEMS_MAX: usize = 2000;
-/// How many queued calls are checked for a merge. Checking all of them would take quadratic time in a long queue.
+/// How many queued calls the session checks when it looks for a call to merge a new call into. Checking the whole queue
+/// would take quadratic time if the queue is long.
 const SEARCHED_MAX: usize = 32;
-/// How long the session pauses all calls after a lost one.
+/// How long the session waits before it sends any further call after a call was lost.
 const LOSS_BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 /// An entry of the queue.
 #[derive(Debug)]
 enum Queued {
     Call(Outgoing),
-    /// Later entries wait until the master has stored this version of the state.
+    /// A barrier in the queue. Later entries wait until the master has stored this version of the framework's state.
     Version(u64),
 }
 
@@ -65,7 +69,8 @@ pub(crate) struct Calls {
     next_request: u64,
     next_call: u64,
     queue: VecDeque<Queued>,
-    /// The number of SetDemands calls in the queue. Counting them after each answer would take quadratic time.
+    /// The number of SetDemands calls in the queue. The number is cached, because counting these calls after each
+    /// answer would take quadratic time.
     waiting_demands: usize,
     in_flight: BTreeMap<CallId, InFlight>,
     paused_until: Option<Monotonic>,
@@ -77,7 +82,7 @@ pub(crate) struct Calls {
 
 impl Calls {
     pub(crate) fn new(request_prefix: String) -> Self {
-        // The prefix is shortened so that it still forms a valid id with a number appended.
+        // The prefix is shortened, so that the prefix plus a number is still a valid request id.
         let request_prefix =
             request_prefix.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '-').take(100).collect();
         let queue = VecDeque::new();
@@ -132,7 +137,7 @@ impl Calls {
         self.queue.push_back(Queued::Call(call));
     }
 
-    /// Makes later calls wait until the master has stored this version of the state.
+    /// Makes later calls wait until the master has stored this version of the framework's state.
     pub(crate) fn await_version(&mut self, version: u64) {
         self.queue.push_back(Queued::Version(version));
     }
@@ -143,8 +148,8 @@ impl Calls {
         self.queue.push_front(Queued::Call(call));
     }
 
-    /// The calls of this kind at the end of the queue, newest first. Adding items to them cannot overtake a call of
-    /// another kind.
+    /// Returns the queued calls that new items of this kind may be merged into, newest first. These are the calls of
+    /// the same kind at the end of the queue, so the new items cannot overtake a call of another kind.
     fn mergeable(&mut self, kind: Kind) -> impl Iterator<Item = &mut Outgoing> {
         self.queue.iter_mut().rev().take(SEARCHED_MAX).map_while(move |queued| match queued {
             Queued::Call(call) if call.kind() == Some(kind) => Some(call),
@@ -215,7 +220,7 @@ impl Calls {
         }
     }
 
-    /// Pauses all calls after a lost one. The pause grows with each consecutive loss.
+    /// Pauses all calls after a call was lost. The pause grows with each consecutive loss.
     pub(crate) fn pause_after_loss(&mut self, now: Monotonic, jitter_permille: u16) {
         let wait = LOSS_BACKOFF.pause_after(self.losses);
         self.losses = self.losses.saturating_add(1);
@@ -264,7 +269,8 @@ impl Calls {
         self.in_flight.values().filter(|in_flight| is_counted(&in_flight.call)).count()
     }
 
-    /// Removes and returns the first queued call, if the ordering rule allows sending it now.
+    /// Removes and returns the first queued call, unless that call must still wait for earlier calls or for a write of
+    /// the stored state.
     fn take_next(&mut self, stored_version: Option<u64>) -> Option<Outgoing> {
         let is_stored =
             |queued: &mut Queued| matches!(queued, Queued::Version(version) if Some(*version) <= stored_version);
@@ -289,8 +295,9 @@ impl Calls {
 }
 
 impl Session {
-    /// The next time at which a timer makes a call due. Calls that wait for a stream or an answer do not count, because
-    /// a tick cannot send them, and the shell would tick in a busy loop.
+    /// The next time at which the session must wake up to send a call. Calls that wait for a connection or for an
+    /// answer are ignored here. A tick could not send such a call, so counting it would make the shell tick in a busy
+    /// loop.
     pub(crate) fn calls_deadline(&self) -> Option<Monotonic> {
         if !self.link.is_open() {
             return None;
@@ -318,7 +325,7 @@ impl Session {
         Some(last_sent.map_or(self.now, |last| last + ACKNOWLEDGE_PAUSE))
     }
 
-    /// Sends all calls that are due and that the ordering rule allows.
+    /// Sends all calls that are due, except for calls that must wait until earlier calls are answered.
     pub(crate) fn send_due_calls(&mut self) {
         if !self.link.is_open() || self.calls.paused_until.is_some_and(|until| until > self.now) {
             return;

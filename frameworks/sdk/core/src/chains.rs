@@ -1,21 +1,25 @@
-//! Decides how many successors a task gets. A successor waits on the agent and starts without a new offer, which would
-//! take longer than a short task. A task and its successors form a chain, and run one at a time.
+//! Decides how many successors a task gets. A successor is a task that waits on the agent, and starts as soon as the
+//! task before it has ended. That saves waiting for a new offer, which would take longer than a short task runs. A task
+//! and its successors form a chain, and run one at a time.
 
 use proto_types::TaskId;
 use std::{collections::BTreeMap, time::Duration};
 
-/// The target duration of a chain. Other frameworks may wait that long for its resources.
+/// The target for the total run time of a task and its successors. Other frameworks may have to wait this long for the
+/// resources that these tasks use.
 const CHAIN_TIME: Duration = Duration::from_millis(200);
 
 /// Maximum number of successors of one task.
 const SUCCESSORS_MAX: usize = 127;
 
-/// The chains of one scheduler. Times may come from any monotonic clock.
+/// Tracks one scheduler's chains, each of which is a task with the successors queued behind it. The times that the
+/// caller passes may come from any monotonic clock.
 #[derive(Debug, Default)]
 pub struct Chains {
-    /// The chains that have not ended, by their first task.
+    /// The chains that have not ended, indexed by the id of each chain's first task.
     active: BTreeMap<TaskId, Chain>,
-    /// The number of successors that suited the latest chain. It starts at 0, so long tasks never get successors.
+    /// How many successors a new task should get, estimated from the run time of the chain that ended last. The value
+    /// starts at 0, so tasks that run for long never get successors.
     successors: usize,
     is_refused: bool,
 }
@@ -34,31 +38,32 @@ impl Chains {
         self.active.len()
     }
 
-    /// The number of successors for each new chain. When few tasks are queued, they are divided among the chains, so
-    /// that all chains end together.
+    /// The number of successors to queue behind each newly launched task. When only a few tasks are left in the
+    /// scheduler's queue, this spreads them over the running chains, so that all chains end at about the same time.
     #[must_use]
     pub fn successors(&self, queued: usize) -> usize {
         if self.is_refused { 0 } else { self.successors.min(queued / self.running().max(1)) }
     }
 
-    /// Stops using successors, because a master or an agent is too old for them.
+    /// Stops using successors, because a master or an agent is too old to support them.
     pub fn refuse(&mut self) {
         self.is_refused = true;
     }
 
-    /// Counts a launched task for the chain that begins with `first`.
+    /// Records that a task was launched as part of the chain whose first task is `first`.
     pub fn add(&mut self, first: TaskId, now: Duration) {
         self.active.entry(first).or_insert(Chain { launched_at: now, unfinished: 0, ran: 0 }).unfinished += 1;
     }
 
-    /// Counts the end of a task in the chain that begins with `first`.
+    /// Records that a task has ended in the chain whose first task is `first`.
     pub fn remove(&mut self, first: &TaskId, has_run: bool, now: Duration) {
-        // A task that an earlier scheduler launched has no chain.
+        // The chain is unknown if an earlier scheduler of the framework launched the task.
         let Some(chain) = self.active.get_mut(first) else { return };
         chain.unfinished -= 1;
         chain.ran += usize::from(has_run);
         if !has_run {
-            // The dropped task may have waited behind a long task, and more long tasks may follow.
+            // The agent dropped this task before it ran, perhaps because it waited behind a long task. More long tasks
+            // may follow, so give new tasks no successors for now.
             self.successors = 0;
         }
         if chain.unfinished > 0 {
@@ -66,7 +71,7 @@ impl Chains {
         }
         let took = now.saturating_sub(chain.launched_at).max(Duration::from_millis(1));
         let fit = (CHAIN_TIME.div_duration_f64(took) * chain.ran as f64) as usize;
-        // A chain's length at most doubles, so that a few short tasks do not lead to long chains.
+        // The next chain is at most twice as long as this chain, so that a few short tasks do not lead to long chains.
         let tasks = fit.min((self.successors + 1).max(2 * chain.ran));
         self.successors = tasks.saturating_sub(1).min(SUCCESSORS_MAX);
         self.active.remove(first);

@@ -1,4 +1,4 @@
-//! Keeps the master informed of the scheduler's latest demands.
+//! Keeps the master informed of the scheduler's latest demands, which describe the tasks that wait for resources.
 
 use crate::{Session, outgoing::Outgoing};
 use proto_types::{
@@ -9,7 +9,8 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// Changed demands are sent after this delay. If the tasks are launched meanwhile, no call is needed.
+/// When the demands change, the session waits this long before it sends them. If the waiting tasks are launched in the
+/// meantime, no call is needed.
 const BATCH_DELAY: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
@@ -32,9 +33,9 @@ impl Session {
         let has_other_periods = demands.iter().filter(is_period).ne(latest.demands.iter().filter(is_period));
         latest.demands = demands;
         self.schedule_demands();
-        // Two changes skip the delay. The master must learn which demand replaces a task before that task's kill
-        // arrives. And after a change of periods, the answer to any later question must prove that the master has the
-        // change.
+        // Two kinds of change are sent without the usual delay. The first is a new task in a demand's `replaces`: the
+        // master must know of it before the kill of that task arrives. The second is a changed `period`: the scheduler
+        // takes the answer to any later request as proof that the master knows the new period.
         if (replaces_more || has_other_periods)
             && let Some(call) = self.take_demands()
         {
@@ -70,12 +71,13 @@ impl Session {
         if !resumed && self.demands.has_release_requests {
             self.on_release(Vec::new());
         }
-        // The master may lack the demands.
+        // After a reconnect, the master may not have the latest demands, so send them again.
         self.demands.sent = None;
         self.demands.due = self.demands.latest.as_ref().map(|_| self.now);
     }
 
-    /// Puts the demands at the front of the queue, because a new master needs them before the repeated kills.
+    /// Puts the SetDemands call at the front of the queue. A new master must know the demands before it gets the kills
+    /// that the session repeats after a reconnect.
     pub(crate) fn send_demands_first(&mut self) {
         if self.master_has_demands()
             && self.stopping.is_none()
@@ -90,8 +92,8 @@ impl Session {
         self.deliver(SchedulerEvent::Release(requests));
     }
 
-    /// When the demands are due to be sent. Returns `None` if they are unchanged or cannot be sent now, for example
-    /// because the previous list has no answer yet.
+    /// When the session should next send the demands. Returns `None` if the demands have not changed since they were
+    /// last sent, or if they cannot be sent now, for example because the previous SetDemands call has no answer yet.
     pub(crate) fn demands_due(&self) -> Option<Monotonic> {
         self.demands.due.filter(|_| self.master_has_demands() && self.stopping.is_none() && !self.calls.has_demands())
     }

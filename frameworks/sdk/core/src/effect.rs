@@ -17,24 +17,24 @@ pub enum Effect {
     },
     /// Close an event stream and ignore its remaining events.
     CloseStream(StreamId),
-    /// Call the master of the stream opened last.
+    /// Send a call to the master to which the most recent event stream was opened.
     Call {
         call: CallId,
         session: SessionId,
         body: Call,
     },
     Deliver(SchedulerEvent),
-    /// Answer a question of the scheduler.
+    /// Pass the result of a request to the scheduler, which is waiting for it.
     Answer {
         ticket: Ticket,
         result: Result<Reply, Unanswered>,
     },
-    /// Store the framework's identity for the next scheduler.
+    /// Store the framework's id and the cluster's id, so that the next scheduler can take the framework over.
     Keep {
         framework: FrameworkId,
         cluster: ClusterId,
     },
-    /// Delete the stored identity, because the id is no longer valid.
+    /// Delete the stored ids of the framework and the cluster, because the framework's id is no longer valid.
     Forget,
     /// Show this warning to the person who runs the scheduler.
     Warn(String),
@@ -51,16 +51,17 @@ pub enum Outcome {
     TeardownUnconfirmed {
         message: String,
     },
-    /// The scheduler stopped before a master confirmed its last changes of the stored state.
+    /// The scheduler stopped before a master confirmed the scheduler's last changes to the framework's stored state.
     StateUnconfirmed,
     /// No master answered within the connect timeout.
     NeverConnected {
         message: String,
     },
-    /// A scheduler of a higher incarnation has taken over.
+    /// Another scheduler with a higher incarnation number has taken over the framework.
     Superseded {
         message: String,
-        /// The other scheduler's incarnation. It is only set if the master refused this scheduler's first subscription.
+        /// The other scheduler's incarnation number. This is only set if the master refused this scheduler's first
+        /// subscription.
         by: Option<u64>,
     },
     /// The framework was torn down, or its failover timeout expired.

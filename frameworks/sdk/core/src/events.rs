@@ -30,7 +30,8 @@ impl Session {
                 self.on_subscribed(session, number, resumed);
             }
             Event::Standby { framework, heartbeat_interval } if !self.link.is_open() => {
-                // After a restore, the id lets this scheduler find the framework's tasks even if its name is lost.
+                // Remember the framework's id. If the master is restored from a backup that lacks the framework's name,
+                // this scheduler can still find the framework's tasks by the id.
                 self.config.framework.id = Some(framework.clone());
                 if self.link.stand_by(stream, heartbeat_interval, self.now) {
                     self.deliver(SchedulerEvent::Standby(framework));
@@ -51,8 +52,8 @@ impl Session {
         }
     }
 
-    /// Returns whether the event has the next number, and records that number. A duplicate is ignored. A gap makes the
-    /// session reconnect and resume the stream.
+    /// Returns whether `number` is the next expected event number, and if so, records it. A number that was already
+    /// seen is ignored. If events are missing, the session reconnects and resumes the stream.
     fn is_next(&mut self, number: u64) -> bool {
         let Some(subscription) = &mut self.subscription else {
             debug_assert!(false, "numbered events are only read from an open stream, which has a subscription");
@@ -101,8 +102,8 @@ impl Session {
         self.begin_session(is_first);
     }
 
-    /// Starts a session that does not resume an earlier one. It rescinds all offers, resolves or retries the unanswered
-    /// calls, and reconciles all tasks.
+    /// Starts a session that does not resume an earlier session. This rescinds all offers, resolves or retries the
+    /// unanswered calls, and reconciles all tasks.
     fn begin_session(&mut self, is_first: bool) {
         let offers: Vec<OfferId> = std::mem::take(&mut self.offers).into_keys().collect();
         if !offers.is_empty() {

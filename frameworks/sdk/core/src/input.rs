@@ -14,7 +14,8 @@ use proto_types::{
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Moment {
     pub now: Monotonic,
-    /// A random number from 0 to 1000. It keeps schedulers from retrying at the same time.
+    /// A random number from 0 to 1000. The session varies its retry delays by this number, so that schedulers don't all
+    /// retry at the same time.
     pub jitter_permille: u16,
 }
 
@@ -26,7 +27,8 @@ pub struct StreamId(pub u64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId(pub u64);
 
-/// Matches an answer to the scheduler's question. The shell assigns the numbers.
+/// Identifies a request whose answer the scheduler waits for. The answer carries the same ticket. The shell assigns the
+/// numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
@@ -54,7 +56,7 @@ pub enum Input {
         end: CallEnd,
     },
     User(UserCall),
-    /// The scheduler has handled all events so far, and has made all its calls.
+    /// The scheduler has handled all events that were delivered so far, and has made all its calls in response to them.
     Handled,
 }
 
@@ -82,17 +84,18 @@ pub enum CallEnd {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UserCall {
-    /// Change the stored state. Later calls and acknowledgements wait until the change is stored, so send this first in
-    /// a batch.
+    /// Change the state that the master stores for the framework. Later calls and acknowledgements wait until the
+    /// master has stored the change, so pass this to the session before the other calls of a batch.
     WriteState(Changes),
     Accept {
         acceptances: Vec<Acceptance>,
-        /// Whether all acceptances must succeed together. If not, each succeeds or fails separately.
+        /// Whether the tasks on all of these offers must be launched together or not at all. If this is false, each
+        /// acceptance succeeds or fails separately.
         all_or_nothing: bool,
     },
     Decline {
         offers: Vec<OfferId>,
-        /// How long the master should not offer these resources again.
+        /// How long the master should wait before it offers the declined resources again.
         filters: Filters,
     },
     /// Resume offers and clear the filters of these roles. An empty list means all roles.
@@ -100,24 +103,24 @@ pub enum UserCall {
     /// Stop offers for these roles. An empty list means all roles.
     Suppress(Vec<Role>),
     SetRoles(Vec<Role>),
-    /// Replace the scheduler's demands.
+    /// Replace the list of demands, which tells the master about the tasks that wait for resources.
     SetDemands(Vec<Demand>),
-    /// From now on, let the master ask the scheduler to release tasks.
+    /// From now on, let the master ask the scheduler to end tasks whose resources other frameworks are waiting for.
     ReleaseOnRequest,
     Kill {
         tasks: Vec<TaskId>,
         /// How much time the tasks get to stop.
         policy: KillPolicy,
     },
-    /// Acknowledge an update and the task's earlier ones. Updates from the agent and from the master are acknowledged
-    /// separately. This needs explicit acknowledgements.
+    /// Acknowledge a task's update, and the earlier updates of that task from the same source. The agent and the master
+    /// count as separate sources. Only use this call if explicit acknowledgements are turned on.
     Acknowledge {
         task: TaskId,
         sequence: u64,
     },
     /// Request the status of these tasks. An empty list means all tasks. The answers arrive as updates.
     Reconcile(Vec<Query>),
-    /// Replace the framework's description and the offers that it wants.
+    /// Replace the framework's description, and its settings for which offers it wants.
     UpdateFramework {
         framework: Box<FrameworkInfo>,
         wants: Wants,
@@ -145,19 +148,19 @@ pub enum Question {
     /// Reserves resources on an agent for one of the framework's roles.
     Reserve {
         agent: AgentId,
-        /// The reservation. It updates an existing one with the same id.
+        /// The reservation. If the agent already has a reservation with the same id, that reservation is updated.
         reservation: Box<ReservationInfo>,
     },
     /// Releases a reservation and deletes the data on its volumes.
     Unreserve { agent: AgentId, reservation: ReservationId },
-    /// Destroys a volume with its data.
+    /// Destroys a persistent volume and removes its data.
     DestroyVolume { agent: AgentId, volume: VolumeId },
-    /// Asks for an answer once all earlier changes of the state are stored.
+    /// Waits for the framework's stored state. The answer comes once the master has stored all earlier changes.
     Stored,
 }
 
 impl Question {
-    /// Whether the session retries this question if its call is lost. These questions are idempotent.
+    /// Whether the session sends this request again if the call is lost. Only idempotent requests are sent again.
     pub(crate) const fn is_safe_to_retry(&self) -> bool {
         matches!(self, Self::Reserve { .. } | Self::Unreserve { .. } | Self::DestroyVolume { .. } | Self::Stored)
     }

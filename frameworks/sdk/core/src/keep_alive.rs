@@ -1,11 +1,11 @@
-//! Shows the master that a named framework's scheduler is alive, so that no standby takes over.
+//! Shows the master that a named framework's scheduler is alive, so that no standby scheduler takes over.
 
 use crate::{Effect, Session, outgoing::Outgoing};
 use proto_types::{stored_state::KEEP_ALIVE_INTERVAL, time::Monotonic};
 
 impl Session {
-    /// Sends a KeepAlive if one is due. The shell calls this between handlers, because the session gets no other input
-    /// during a long batch.
+    /// Sends a KeepAlive if one is due. The shell calls this after each of the scheduler's handlers, because the
+    /// session gets no other input while the scheduler works through a long batch of events.
     pub fn keep_alive(&mut self, now: Monotonic) -> Vec<Effect> {
         self.now = now;
         if self.link.is_open() {

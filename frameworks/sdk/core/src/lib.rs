@@ -1,6 +1,6 @@
-//! The scheduler's side of the protocol, as a state machine. It subscribes, finds the leader and reconnects after
-//! failures. It also numbers, deduplicates, acknowledges and reconciles, so that a scheduler sees each event once and
-//! in order.
+//! The scheduler's side of the protocol, as a state machine called the session. The session finds the leader,
+//! subscribes, and reconnects after failures. It also numbers calls, removes duplicate events, acknowledges updates and
+//! reconciles tasks, so that a scheduler sees each event once and in order.
 //!
 //! ```text
 //!            Start, Tick                       OpenStream, CloseStream
@@ -49,13 +49,13 @@ use std::{collections::BTreeMap, time::Duration};
 use tasks::Tasks;
 use updates::Acknowledgements;
 
-/// How long a stopping scheduler waits for the answers to its last calls. A longer time would delay the exit when the
-/// master is down. A shorter one would drop acknowledgements on a busy machine, so the master would resend their
-/// updates.
+/// How long a stopping scheduler waits for the answers to its last calls. A longer timeout would delay the exit when
+/// the master is down. A shorter timeout would lose acknowledgements on a busy machine, and the master would then
+/// resend the unacknowledged updates.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a teardown may take. This is longer than [`STOP_TIMEOUT`], because only the master's answer proves that the
-/// teardown is stored.
+/// master has stored the teardown.
 const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 
 #[derive(Debug)]
@@ -63,7 +63,7 @@ pub struct Session {
     config: Config,
     /// Whether the framework may have existed before this scheduler started.
     adopted: bool,
-    /// The highest epoch seen so far. The session ignores masters of lower epochs.
+    /// The highest epoch seen so far. The session ignores a master whose epoch is lower.
     epoch: Epoch,
     master_capabilities: Capabilities,
     link: Link,
@@ -73,13 +73,13 @@ pub struct Session {
     calls: Calls,
     acknowledgements: Acknowledgements,
     queries: PendingQueries,
-    /// The answers that are still missing for [`SchedulerEvent::Reconciled`]. It is `None` once that event was
-    /// delivered, or if the event is turned off.
+    /// The reconciliation answers that must still arrive before the session delivers [`SchedulerEvent::Reconciled`].
+    /// This is `None` once that event was delivered, or if the event is turned off.
     awaited: Option<reconciled::Awaited>,
     state: stored_state::StoredState,
     long_wait: Option<long_waits::LongWait>,
     demands: demands::Demands,
-    /// The number of consecutive acceptances in which the session itself rejected every task.
+    /// How many times in a row the scheduler has accepted offers with tasks that all failed the session's own checks.
     rejected_acceptances: u32,
     stopping: Option<Stopping>,
     started: Option<Monotonic>,
@@ -88,7 +88,7 @@ pub struct Session {
     out: Vec<Effect>,
 }
 
-/// The current subscription, or the last one if the stream broke.
+/// The current subscription. After the event stream has broken, this is the most recent subscription.
 #[derive(Debug)]
 struct Subscription {
     session: SessionId,
@@ -98,7 +98,7 @@ struct Subscription {
     resumable: bool,
 }
 
-/// A request of the scheduler to stop or to tear down its framework.
+/// The scheduler's request to stop running, or to tear down its framework.
 #[derive(Debug)]
 struct Stopping {
     teardown: bool,
@@ -150,7 +150,8 @@ impl Session {
             Input::CallEnded { call, end } => self.on_call_ended(call, end),
             Input::User(call) => {
                 self.on_user_call(call);
-                // The session sends nothing before `Handled`, so that it can merge the calls of one batch.
+                // The session sends no calls until it gets `Input::Handled`, so that it can merge all calls that the
+                // scheduler makes for one batch of events.
                 return std::mem::take(&mut self.out);
             }
             Input::Handled => {
@@ -174,13 +175,13 @@ impl Session {
         [self.link.deadline(), stop, connect, self.calls_deadline()].into_iter().flatten().min()
     }
 
-    /// The number of known tasks, and how many of them have not reached a terminal state.
+    /// Returns the number of known tasks, and the number of known tasks that have not reached a terminal state.
     #[must_use]
     pub fn task_counts(&self) -> (usize, usize) {
         self.tasks.counts()
     }
 
-    /// The capabilities of the master of the latest subscription.
+    /// The capabilities of the master to which the session most recently subscribed.
     #[must_use]
     pub fn master_capabilities(&self) -> Capabilities {
         self.master_capabilities
@@ -201,7 +202,8 @@ impl Session {
         self.on_link_tick();
     }
 
-    /// The deadline for the first answer of a master. It no longer applies once a master has answered.
+    /// The deadline by which some master must have answered for the first time. Returns `None` once a master has
+    /// answered.
     fn connect_deadline(&self) -> Option<Monotonic> {
         let timeout = self.config.connect_timeout?;
         let started = self.started?;
@@ -219,7 +221,8 @@ impl Session {
         std::mem::take(&mut self.out)
     }
 
-    /// Closes the stream, fails all unanswered questions and ends the session. A second call does nothing.
+    /// Closes the stream, fails all of the scheduler's requests that still wait for an answer, and ends the session.
+    /// Calling this function again does nothing.
     fn stop(&mut self, outcome: Outcome) {
         if self.link.is_stopped() {
             return;

@@ -9,27 +9,30 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// How long a master may take to answer a subscription. The master writes to its log first, which is slow under load.
+/// How long a master may take to answer a subscription. The master writes to its log before it answers, and that write
+/// is slow under load.
 const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The pauses between connection attempts. A shorter first pause would flood a master that restarts. The longest pause
-/// limits the load on a cluster without a leader.
+/// The pauses between connection attempts. A shorter first pause would flood a restarting master with attempts. The
+/// longest pause limits the load on a cluster that has no leader.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 /// The stream counts as dead after this many missed heartbeats in a row.
 const HEARTBEATS_MISSED_MAX: u32 = 5;
 
-/// How long a master may take to answer before the scheduler is notified.
+/// If a master has not answered a subscription after this long, the session tells the scheduler that it is
+/// disconnected.
 const REPORT_DELAY: Duration = Duration::from_secs(2);
 
-/// How often the scheduler is notified that there still is no subscription.
+/// While there is no subscription, the session tells the scheduler at this interval that it is still disconnected.
 const REPORT_INTERVAL: Duration = Duration::from_secs(15);
 
-/// After its stream was replaced this many times in a row, the scheduler assumes that another one has taken over. Older
-/// masters do not report that themselves.
+/// If the master replaces the scheduler's stream by another stream this many times in a row, the session assumes that
+/// another scheduler has taken over. The session has to guess, because older masters do not report a takeover.
 const REPLACEMENTS_MAX: u32 = 3;
 
-/// The maximum number of consecutive redirects without a pause. Masters may redirect to each other in a loop.
+/// How many redirects to another master the session follows in a row before it pauses. The limit is needed because
+/// masters may redirect to each other in a loop.
 const REDIRECTS_MAX: u32 = 3;
 
 /// The state of the event stream and of the attempts to open it.
@@ -47,9 +50,10 @@ pub(crate) struct Link {
     redirects: u32,
     replacements: u32,
     last_error: String,
-    /// When the scheduler is next told that it is disconnected. It is `None` until the first report.
+    /// When the session next tells the scheduler that it is still disconnected. This is `None` until the session has
+    /// reported the current disconnection for the first time.
     report_due: Option<Monotonic>,
-    /// The last stream on which a master accepted the scheduler, as active or as a standby.
+    /// The last stream on which a master accepted this scheduler, either as the active scheduler or as a standby.
     answered_stream: Option<StreamId>,
 }
 
@@ -63,7 +67,7 @@ enum State {
     Opening {
         stream: StreamId,
         until: Monotonic,
-        /// When the scheduler is told that the master has not answered yet.
+        /// When the session tells the scheduler that the master has not answered yet.
         report_at: Monotonic,
     },
     Open {
@@ -121,7 +125,8 @@ impl Link {
         }
     }
 
-    /// Resets the failure counts. A heartbeat triggers this, because it shows that the stream is stable.
+    /// Resets the failure counts. The session calls this when a heartbeat arrives, because a heartbeat shows that the
+    /// stream is stable.
     pub(crate) fn reset_failures(&mut self) {
         self.failures = 0;
         self.redirects = 0;
@@ -134,8 +139,8 @@ impl Link {
         self.state = State::Open { stream, heartbeat, last_seen: now };
     }
 
-    /// Extends the wait for the subscription, because the master says that this scheduler is a standby. Returns whether
-    /// the master says so for the first time on this stream.
+    /// Handles the master's message that this scheduler is a standby, by extending the timeout of the subscription.
+    /// Returns whether this is the first such message on this stream.
     pub(crate) fn stand_by(&mut self, stream: StreamId, heartbeat: Duration, now: Monotonic) -> bool {
         let is_first_on_stream = self.answered_stream != Some(stream);
         self.record_answer(stream);
@@ -232,7 +237,8 @@ impl Session {
         }
     }
 
-    /// Handles the replacement of the current stream by one that this scheduler may not have opened.
+    /// Handles the master's message that a newer stream has replaced the current stream. The newer stream may come from
+    /// this scheduler, or from another scheduler of the framework.
     pub(crate) fn on_replaced(&mut self, message: &str) {
         self.link.replacements += 1;
         if self.link.replacements >= REPLACEMENTS_MAX {
@@ -243,7 +249,8 @@ impl Session {
         self.reconnect_later(message);
     }
 
-    /// Handles a refusal that concerns the whole session. It may answer a subscription or a call.
+    /// Handles a refusal that concerns the whole session. The master may send such a refusal in answer to a
+    /// subscription or to a call.
     pub(crate) fn on_subscription_refused(&mut self, refusal: Refusal) {
         let message = refusal.to_string();
         match refusal {
@@ -268,7 +275,8 @@ impl Session {
         }
     }
 
-    /// Leaves a master that is not the leader. If the leader is known, the session connects to it at once.
+    /// Disconnects from a master that is not the leader. If that master has named the leader, the session connects to
+    /// the leader at once.
     pub(crate) fn follow_leader(&mut self, leader: Option<String>) {
         let is_leader_known = leader.is_some();
         let message = match &leader {
@@ -286,16 +294,17 @@ impl Session {
         }
     }
 
-    /// Makes the next subscription start a new session instead of resuming this one.
+    /// Makes the next subscription start a new session instead of resuming the current session.
     pub(crate) fn disable_resume(&mut self) {
         if let Some(subscription) = &mut self.subscription {
             subscription.resumable = false;
         }
     }
 
-    /// Closes the stream, and opens another one after a pause.
+    /// Closes the event stream, and opens a new stream after a pause.
     pub(crate) fn reconnect_later(&mut self, message: &str) {
-        // The session tries the same leader once more, because a broken connection is more common than a dead leader.
+        // If the stream was open, try the same leader once more, because a broken connection is more common than a dead
+        // leader. If the stream never opened, forget the leader's address.
         if !self.link.is_open() {
             self.link.leader = None;
         }
@@ -303,7 +312,7 @@ impl Session {
         self.schedule_reconnect(message);
     }
 
-    /// Tells the scheduler why it is disconnected, and schedules the next report.
+    /// Tells the scheduler why there is no connection to a master, and schedules the next such report.
     fn report_disconnection(&mut self, message: &str) {
         message.clone_into(&mut self.link.last_error);
         let next = self.now + REPORT_INTERVAL;

@@ -1,11 +1,13 @@
-//! Warns if the master cannot tell a task's state for a long time. The scheduler's handlers never see these answers.
+//! Warns if the master keeps answering a reconciliation with `Recovering`, which means that it does not know a task's
+//! state yet. The warning is needed because the scheduler's handlers never see these answers.
 
 use crate::{Effect, Session};
 use proto_types::{AgentId, TaskId, time::Monotonic};
 use std::time::Duration;
 
-/// The delay of the first warning. Agents normally return within seconds of a failover. A wait also counts as ended
-/// after this long without a `Recovering` answer.
+/// How long the master may keep answering `Recovering` before the session warns for the first time. Agents normally
+/// reconnect within seconds of a failover. If no `Recovering` answer arrives for this long, the session considers the
+/// wait to be over.
 const WARN_AFTER: Duration = Duration::from_secs(60);
 const WARN_EVERY: Duration = Duration::from_secs(600);
 

@@ -1,4 +1,4 @@
-//! The calls that a session makes, and which of them may be in flight together.
+//! The calls that a session makes, and the rules for which calls may be in flight together.
 
 use crate::{Question, Ticket, reconcile::SentQueries};
 use proto_types::{
@@ -26,19 +26,21 @@ pub(crate) enum Outgoing {
     KeepAlive,
 }
 
-/// Calls of one kind have the same result in any order, so they may be in flight together.
+/// A class of calls that have the same result in any order. Calls of the same kind may therefore be in flight together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Each offer is answered once, and demands have versions.
+    /// Accept, Decline and SetDemands. Their order does not matter, because the scheduler answers each offer only once,
+    /// and each list of demands has a version number.
     OffersAndDemands,
     Kills,
-    /// Task controls are numbered, so the latest one wins.
+    /// Changes of running tasks. Their order does not matter, because they are numbered and the highest number wins.
     Controls,
-    /// The SDK promises no order among messages to executors.
+    /// Messages to executors. The SDK does not promise that such messages arrive in order.
     Messages,
-    /// These calls only read.
+    /// Calls that only read, and change nothing in the master.
     Questions,
-    /// Such a call is never in flight with another ordered call, even one of this kind.
+    /// Calls whose order matters. Such a call is never in flight together with any other call from the ordered queue,
+    /// not even with another `Alone` call.
     Alone,
 }
 
@@ -68,7 +70,8 @@ impl Outgoing {
         }
     }
 
-    /// The kind that decides the call's order. Returns `None` for the session's own calls, which need no order.
+    /// The call's kind, which decides which other calls may be in flight at the same time. Returns `None` for the calls
+    /// that the session makes by itself, because their order does not matter.
     pub(crate) const fn kind(&self) -> Option<Kind> {
         Some(match self {
             Self::Accept { .. } | Self::Decline { .. } | Self::SetDemands(_) => Kind::OffersAndDemands,

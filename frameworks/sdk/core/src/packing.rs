@@ -5,13 +5,14 @@ use proto_types::{
     resources::{Kind, Ranges, Resource, Value},
 };
 
-/// The resources of an offer that its role may use: the unreserved ones, and those reserved for the role.
+/// The resources of an offer that the offer's role may use. These are the unreserved resources and the resources that
+/// are reserved for that role.
 #[must_use]
 pub fn usable(offer: &Offer) -> Resources {
     offer.resources.usable_by(&offer.role)
 }
 
-/// Tracks the remaining resources of an agent's offers while you assign tasks to them.
+/// Tracks how much is left of an agent's offers while you assign tasks to these offers.
 #[derive(Debug, Clone, Default)]
 pub struct Packing {
     left: Resources,
@@ -29,8 +30,9 @@ impl Packing {
         self.left.add(&usable(offer));
     }
 
-    /// Takes a task's resources from the remaining ones and returns them. It uses reserved resources if the unreserved
-    /// ones are not enough. If too little remains, it takes nothing and returns `None`.
+    /// Takes the resources that a task needs out of the remaining resources, and returns the taken resources. Reserved
+    /// resources are used if the unreserved resources are not enough. If too little remains, this takes nothing and
+    /// returns `None`.
     pub fn take(&mut self, needed: &Resources) -> Option<Resources> {
         if self.left.subtract(needed).is_ok() {
             return Some(needed.clone());
@@ -45,7 +47,8 @@ impl Packing {
         Some(taken)
     }
 
-    /// Takes one port, reserved or not. Returns its number and the resources to add to the task.
+    /// Takes one port, whether it is reserved or not. Returns the port's number, and the port as a resource that you
+    /// must add to the task.
     pub fn take_port(&mut self) -> Option<(u16, Resources)> {
         let port = self.left.ports().numbers().next()?;
         let resource = Resource { kind: Kind::plain(ResourceName::Ports), value: Value::Ranges(Ranges::single(port)) };
@@ -60,13 +63,14 @@ impl Packing {
     }
 }
 
-/// Whether only this exact resource will do, because it is a volume or belongs to a reservation with an id.
+/// Whether a need for this kind of resource can only be met by exactly the same kind. That is true for a persistent
+/// volume, and for a resource of a dynamic reservation.
 fn needs_exact_match(kind: &Kind) -> bool {
     kind.volume.is_some() || kind.reservation.as_ref().is_some_and(|reservation| reservation.id.is_some())
 }
 
-/// Moves the needed amount from `left` to `taken`, from any suitable reserved or unreserved resources. Returns `None`
-/// if they are not enough.
+/// Moves the needed amount from `left` to `taken`, using any suitable reserved or unreserved resources. Returns `None`
+/// if `left` has too little.
 fn take_from_reservations(left: &mut Resources, taken: &mut Resources, needed: &Resource) -> Option<()> {
     let mut missing = needed.value.clone();
     let is_usable = |kind: &Kind| match needs_exact_match(&needed.kind) {

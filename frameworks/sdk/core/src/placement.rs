@@ -1,7 +1,7 @@
-//! Placement strategies: which agent gets a task that fits on several.
+//! Placement strategies, which choose an agent for a task that fits on several agents.
 //!
-//! The scheduler decides where a task fits and may run. [`Strategy::choose`] then picks the agent for one task, and a
-//! [`Ranking`] picks agents for many.
+//! The scheduler itself decides on which agents a task fits and may run. [`Strategy::choose`] then picks one of these
+//! agents for a single task. A [`Ranking`] picks agents for many tasks.
 
 use proto_types::{AgentInfo, Offer, ResourceName, resources::Quantities};
 use std::{
@@ -10,7 +10,7 @@ use std::{
     str::FromStr,
 };
 
-/// The free share of an agent on which nothing runs.
+/// The free fraction of an agent is counted in millionths. This is the value for an agent on which nothing runs.
 const ALL_FREE: u64 = 1_000_000;
 
 /// How to choose among the agents on which a task fits.
@@ -19,7 +19,7 @@ const ALL_FREE: u64 = 1_000_000;
 pub enum Strategy {
     /// The agent with the fewest tasks, as counted by [`Candidate::with_tasks`]. In a tie, the emptiest agent wins.
     Spread,
-    /// The fullest agent, so that the others stay free for large tasks.
+    /// The fullest agent, so that the other agents stay free for large tasks.
     Binpack,
     /// Any agent, each with the same probability.
     Random,
@@ -30,11 +30,12 @@ pub enum Strategy {
 #[error("must be spread, binpack or random, but is '{}'", .0.escape_debug())]
 pub struct UnknownStrategy(String);
 
-/// What a strategy knows about an agent. How full the agent is depends on its scarcer resource, CPUs or memory.
+/// What a strategy knows about an agent. To judge how full the agent is, a strategy compares the free fraction of the
+/// CPUs with the free fraction of the memory, and uses the smaller one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Candidate {
     tasks: u64,
-    /// The free share, the free CPUs and the free memory.
+    /// The free fraction of the agent in millionths, followed by the agent's free CPUs and free memory.
     room: [u64; 3],
 }
 
@@ -42,15 +43,16 @@ pub struct Candidate {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Score(u64, [u64; 3]);
 
-/// Keeps candidates sorted by a strategy. You identify each candidate by a number. Each call takes logarithmic time.
+/// Keeps candidate agents sorted by a strategy. You identify each candidate by a number. Each call takes logarithmic
+/// time.
 ///
-/// Put a task on the [`best`](Self::best) candidate, and [`set`](Self::set) that candidate again.
-/// [`remove`](Self::remove) it when no more tasks fit.
+/// Put a task on the [`best`](Self::best) candidate, and then [`set`](Self::set) that candidate again with its
+/// remaining resources. [`remove`](Self::remove) a candidate when no more tasks fit on it.
 #[derive(Debug, Clone)]
 pub struct Ranking {
     strategy: Strategy,
     generator: Generator,
-    /// For `Random`: the score of the candidate that got the last task.
+    /// The score of the candidate that got the last task. Only the strategy `Random` uses this field.
     reached: u64,
     scores: BTreeMap<usize, Score>,
     order: BTreeSet<(Score, usize)>,
@@ -70,8 +72,8 @@ impl Strategy {
         }
     }
 
-    /// Returns the key of the best candidate. In a tie, the first one wins. Only `Random` uses the seed. Give each call
-    /// a different seed; a counter is enough.
+    /// Returns the key of the best candidate. In a tie, the first candidate wins. Only the strategy `Random` uses the
+    /// seed. Give each call a different seed; a counter is enough.
     pub fn choose<K>(self, candidates: impl IntoIterator<Item = (K, Candidate)>, seed: u64) -> Option<K> {
         let mut generator = Generator::new(seed);
         let scored =
@@ -124,7 +126,8 @@ impl Candidate {
         Self::new(&offer.agent_info, &crate::usable(offer).quantities())
     }
 
-    /// Sets how many of the tasks that should be spread are on the agent already. Default: 0.
+    /// Sets how many of your tasks already run on this agent. Count only the tasks that should be spread over the
+    /// agents. Default: 0.
     #[must_use]
     pub const fn with_tasks(self, tasks: usize) -> Self {
         Self { tasks: tasks as u64, ..self }
@@ -146,14 +149,15 @@ impl Ranking {
         Self { strategy, generator: Generator::new(seed), reached: 0, scores: BTreeMap::new(), order: BTreeSet::new() }
     }
 
-    /// Adds a candidate, or updates one that got a task.
+    /// Adds a candidate, or updates a candidate after you have put a task on it.
     pub fn set(&mut self, number: usize, candidate: Candidate) {
         if let Some(Score(reached, _)) = self.score(number) {
             self.reached = reached;
             self.remove(number);
         }
-        // Each candidate's next turn comes after an exponentially distributed interval. Such intervals have no memory,
-        // so every choice is uniform although the other candidates keep their scores.
+        // With `Random`, a score is the virtual time of the candidate's next turn, which comes after an exponentially
+        // distributed interval. That distribution is memoryless, so every choice is uniform, even though the other
+        // candidates keep their old scores.
         let score = self.strategy.score(candidate, || self.reached.saturating_add(self.generator.interval()));
         self.scores.insert(number, score);
         self.order.insert((score, number));
@@ -177,7 +181,7 @@ impl Ranking {
         self.order.iter().map(|(_, number)| *number)
     }
 
-    /// A candidate's score, for schedulers that rank by other criteria first.
+    /// A candidate's score. Use this if you rank candidates by your own criteria first, and by the strategy second.
     #[must_use]
     pub fn score(&self, number: usize) -> Option<Score> {
         self.scores.get(&number).copied()
@@ -200,8 +204,8 @@ impl Generator {
         mixed ^ (mixed >> 31)
     }
 
-    /// An exponentially distributed number: the negative logarithm of a uniform one, with 24 binary places. Integers
-    /// give the same result on every machine.
+    /// Returns an exponentially distributed number: the negative logarithm of a uniformly distributed number, with 24
+    /// binary places. The calculation uses only integers, so that it gives the same result on every machine.
     fn interval(&mut self) -> u64 {
         let number = self.number().max(1);
         let zeros = number.leading_zeros();

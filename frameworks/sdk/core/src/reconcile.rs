@@ -1,4 +1,4 @@
-//! Asks the master for the states of tasks, and retries until it answers.
+//! Asks the master for the states of tasks, and retries until the master answers.
 
 use crate::{
     Session,
@@ -21,7 +21,7 @@ const UNANSWERED_RETRY: Duration = Duration::from_secs(1);
 /// The delay between queries about an unreachable task. Agents take minutes to come back, if they ever do.
 const UNREACHABLE_RETRY: Duration = Duration::from_secs(30);
 
-/// The queries that are not sent yet.
+/// The reconciliation queries that the session has not sent yet.
 #[derive(Debug, Default)]
 pub(crate) struct PendingQueries {
     by_task: BTreeMap<TaskId, PendingQuery>,
@@ -29,12 +29,13 @@ pub(crate) struct PendingQueries {
     all_tasks: Option<AllTasks>,
 }
 
-/// A query for all tasks. The master answers it in pages.
+/// A query for all tasks. The master sends the answer in pages.
 #[derive(Debug, Clone)]
 pub(crate) struct AllTasks {
     /// The page starts after this task, or at the first task if this is `None`.
     after: Option<TaskId>,
-    /// Whether the scheduler made the query. It then gets the answers even if nothing has changed.
+    /// Whether the scheduler made the query, rather than the session. If so, the scheduler gets the answers even for
+    /// tasks whose state has not changed.
     is_requested: bool,
 }
 
@@ -42,7 +43,8 @@ pub(crate) struct AllTasks {
 struct PendingQuery {
     agent: Option<AgentId>,
     due: Monotonic,
-    /// Whether the scheduler made the query. It then gets the answer even if nothing has changed.
+    /// Whether the scheduler made the query, rather than the session. If so, the scheduler gets the answer even if the
+    /// task's state has not changed.
     is_requested: bool,
 }
 
@@ -58,7 +60,8 @@ pub(crate) enum SentQueries {
 pub(crate) struct SentQuery {
     agent: Option<AgentId>,
     is_requested: bool,
-    /// The task's version when the query was sent. It is `None` if the session did not track the task.
+    /// The task's change counter (`Task::version`) at the time when the query was sent. This is `None` if the session
+    /// did not track the task at that time.
     version: Option<u64>,
 }
 
@@ -80,7 +83,8 @@ impl PendingQueries {
         self.merge_all_tasks(AllTasks { after, is_requested });
     }
 
-    /// Queues a query for all tasks. If one is already queued, the merged query starts at the earlier position.
+    /// Queues a query for all tasks. If such a query is already queued, the two are merged into one query that starts
+    /// at the earlier of the two positions in the task list.
     fn merge_all_tasks(&mut self, all_tasks: AllTasks) {
         let AllTasks { after, is_requested } = all_tasks;
         self.all_tasks = Some(match self.all_tasks.take() {
@@ -91,7 +95,8 @@ impl PendingQueries {
         });
     }
 
-    /// Queues a query about a task. If one is already queued, the earlier due time applies.
+    /// Queues a query about a task. If a query about that task is already queued, the two are merged, and the earlier
+    /// due time applies.
     pub(crate) fn ask(&mut self, task: TaskId, agent: Option<AgentId>, due: Monotonic, is_requested: bool) {
         let query = self.by_task.entry(task.clone()).or_insert(PendingQuery { agent: None, due, is_requested: false });
         self.by_time.remove(&(query.due, task.clone()));
@@ -168,12 +173,14 @@ impl Session {
     }
 
     fn on_answers_about_tasks(&mut self, mut sent: BTreeMap<TaskId, SentQuery>, answers: Vec<Answer>, more: bool) {
-        // If the reply was only too small for all answers, the remaining queries need no pause.
+        // If answers are only missing because they did not fit into the reply, repeat the remaining queries without a
+        // pause.
         let pause = if more && !answers.is_empty() { Duration::ZERO } else { UNANSWERED_RETRY };
         for answer in answers {
             let Some(SentQuery { agent, is_requested, version }) = sent.remove(answer.task()) else { continue };
             match answer {
-                // Without the agent, the master could only answer after all other agents have returned too.
+                // Name the task's agent again in the retry. Without the agent's id, the master could only answer once
+                // all of its agents have reconnected.
                 Answer::Recovering { task, retry_after } if agent.is_some() => {
                     self.warn_of_long_wait(&task, agent.as_ref());
                     self.queries.ask(task, agent, self.now + retry_after, is_requested);
@@ -184,8 +191,8 @@ impl Session {
         self.queries.retry(SentQueries::Tasks(sent), self.now + pause);
     }
 
-    /// Handles the answer about one task. `version_when_sent` is the [`SentQuery::version`] of the query, if the query
-    /// named this task.
+    /// Handles the master's answer about one task. If the query named this task, `version_when_sent` is the query's
+    /// [`SentQuery::version`]. Otherwise, it is `None`.
     pub(crate) fn on_answer(&mut self, answer: Answer, is_requested: bool, version_when_sent: Option<Option<u64>>) {
         let status = match answer {
             Answer::Status(status) => status,
@@ -197,8 +204,8 @@ impl Session {
         };
         self.note_answer(&status.task);
         if status.state == TaskState::Unreachable {
-            // The session must poll. If the master does not know the task, it sends no update when the agent returns
-            // without it.
+            // The session must poll an unreachable task. If the master has no record of the task and the agent
+            // reconnects without the task, the master sends no update.
             self.queries.ask(status.task.clone(), status.agent.clone(), self.now + UNREACHABLE_RETRY, false);
         }
         let Some(task) = self.tasks.get(&status.task) else { return self.deliver_answer(status) };
@@ -211,7 +218,7 @@ impl Session {
         }
         match task.phase {
             Phase::Unresolved if is_absent(status.state) => self.on_never_launched(&status),
-            // The query reached the master before the launch did.
+            // The query reached the master before the launch did, so ask again later.
             Phase::Launching if is_absent(status.state) => {
                 self.queries.ask(status.task, status.agent, self.now + UNANSWERED_RETRY, is_requested);
             }
@@ -244,7 +251,8 @@ impl Session {
         self.deliver_updates(vec![status]);
     }
 
-    /// Repeats the scheduler's kill of this task, because the first kill may have been lost in a failover.
+    /// If the scheduler has killed this task, sends the kill again, because the first kill may have been lost in a
+    /// failover.
     pub(crate) fn kill_if_wanted(&mut self, status: &TaskStatus) {
         if status.state != TaskState::Killing
             && let Some(policy) = self.tasks.kill_wanted(&status.task)

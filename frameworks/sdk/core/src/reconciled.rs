@@ -4,10 +4,10 @@ use crate::Session;
 use proto_types::{SchedulerEvent, TaskId, time::Monotonic};
 use std::{collections::BTreeSet, time::Duration};
 
-/// How often the session asks a new master whether it still waits for agents.
+/// How often the session asks a newly elected master whether that master is still waiting for agents to reconnect.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The answers that a new session still lacks.
+/// The reconciliation answers that a new session is still waiting for.
 #[derive(Debug, Default)]
 pub(crate) struct Awaited {
     tasks: BTreeSet<TaskId>,
@@ -20,8 +20,9 @@ enum TaskList {
     #[default]
     Complete,
     Asked,
-    /// The master was still waiting for agents. `poll` has the time of the next query and the last known task. Asking
-    /// for the page after that task is cheap, and shows when the master's wait has ended.
+    /// The list may lack tasks, because the master was still waiting for agents to reconnect. `poll` holds the time of
+    /// the next query, and the last task in the list so far. Asking only for the page after that task is cheap, and the
+    /// answer shows whether the master is still waiting.
     Incomplete {
         poll: Option<(Monotonic, Option<TaskId>)>,
     },
@@ -53,7 +54,7 @@ impl Session {
         }
     }
 
-    /// Records a page of the list of all tasks. `last` is the last task of the list so far.
+    /// Records that a page of the list of all tasks has arrived. `last` is the last task of the list so far.
     pub(crate) fn record_page(&mut self, last: Option<TaskId>, more: bool, incomplete: bool) {
         let Some(awaited) = &mut self.awaited else { return };
         match awaited.list {
@@ -83,8 +84,8 @@ impl Session {
         }
     }
 
-    /// Delivers [`SchedulerEvent::Reconciled`] if no answer is missing. This runs after the scheduler's handlers, so
-    /// that their own queries count too.
+    /// Delivers [`SchedulerEvent::Reconciled`] if no answer is missing. This function runs after the scheduler's
+    /// handlers, so that the event also waits for the queries that these handlers have made.
     pub(crate) fn report_if_reconciled(&mut self) {
         let is_done = |awaited: &mut Awaited| awaited.tasks.is_empty() && matches!(awaited.list, TaskList::Complete);
         if self.awaited.take_if(is_done).is_some() {

@@ -1,4 +1,4 @@
-//! Handles the replies, refusals and losses of calls.
+//! Handles the end of a call: a reply, a refusal, or the loss of the call.
 
 use crate::{CallEnd, CallId, Effect, Outcome, Session, Unanswered, calls::InFlight, outgoing::Outgoing};
 use proto_types::{
@@ -10,7 +10,8 @@ use std::collections::BTreeSet;
 
 impl Session {
     pub(crate) fn on_call_ended(&mut self, call: CallId, end: CallEnd) {
-        // A new session has already resolved or retried the calls of earlier sessions, so their answers are ignored.
+        // Ignore a late answer to a call of an earlier session. The new session has already resolved or retried that
+        // call.
         let Some(InFlight { call, session }) = self.calls.take(call) else { return };
         let is_current = self.subscription.as_ref().is_some_and(|subscription| subscription.session == session);
         match end {
@@ -20,8 +21,8 @@ impl Session {
             }
             CallEnd::Refused(Refusal::StaleSession(id)) => {
                 self.retry(call, "the session was replaced");
-                // A teardown may overtake unordered calls, and make their session stale. Only the teardown's own answer
-                // counts then.
+                // A Teardown may overtake calls that are not ordered, and the master then refuses these calls as stale.
+                // So while a Teardown is in flight, only the answer to the Teardown decides how the session ends.
                 if is_current && !self.calls.is_tearing_down() {
                     self.on_subscription_refused(Refusal::StaleSession(id));
                 }
@@ -43,25 +44,26 @@ impl Session {
         }
     }
 
-    /// Retries the calls in flight. The master of an earlier session may never answer them, which would block later
-    /// calls.
+    /// Retries the calls that an earlier session left in flight. The master of that session may never answer these
+    /// calls, and unanswered calls would block all later calls.
     pub(crate) fn repeat_old_calls(&mut self) {
         while let Some(call) = self.calls.take_newest_in_flight() {
-            // Each new session gets the latest demands first.
+            // An old SetDemands needs no retry, because each new session starts by sending the latest demands.
             if !matches!(call, Outgoing::SetDemands(_)) {
                 self.retry(call, "the session was replaced");
             }
         }
     }
 
-    /// Retries an unanswered call. A question that is not safe to retry fails instead.
+    /// Retries an unanswered call. If the call is a request that is not safe to repeat, the scheduler gets an error
+    /// instead.
     fn retry(&mut self, call: Outgoing, message: &str) {
         match call {
             Outgoing::Ask { ticket, question } if !question.is_safe_to_retry() => {
                 let result = Err(Unanswered::Lost(message.to_owned()));
                 self.out.push(Effect::Answer { ticket, result });
             }
-            // The session repeats these calls whenever they are due.
+            // These calls need no retry here, because the session sends them again whenever they are due.
             Outgoing::WriteState { .. } | Outgoing::KeepAlive => {}
             Outgoing::Acknowledge(batch) => self.acknowledgements.retry(batch),
             Outgoing::Reconcile(queries) => self.queries.retry(queries, self.now),
@@ -107,8 +109,8 @@ impl Session {
         }
     }
 
-    /// Handles the reply to a Kill, which lists the tasks that the master does not know. If that list is incomplete,
-    /// the session reconciles the other killed tasks.
+    /// Handles the reply to a Kill. The reply lists those tasks of the Kill that the master does not know. If the list
+    /// was cut short, the session reconciles the tasks of the Kill that are not listed.
     fn on_unknown_tasks(&mut self, mut killed: Vec<TaskId>, answers: Vec<Answer>, more: bool) {
         let answered: BTreeSet<&TaskId> = answers.iter().map(Answer::task).collect();
         killed.retain(|task| !answered.contains(task));
@@ -128,7 +130,8 @@ impl Session {
             Outgoing::Ask { ticket, .. } => {
                 self.out.push(Effect::Answer { ticket, result: Err(Unanswered::Refused(refusal)) });
             }
-            // The scheduler's copy now differs from the stored state, so none of its later calls may be sent.
+            // The scheduler's copy of the state now differs from the state that the master has stored. The scheduler's
+            // later calls may rely on that copy, so the session stops without sending them.
             Outgoing::WriteState { .. } => self.stop(Outcome::Refused(refusal)),
             _ => self.deliver(SchedulerEvent::Refused { call: name, refusal }),
         }

@@ -1,7 +1,7 @@
-//! Receives and writes the stored state of a named framework.
+//! Receives and writes the keys and values that the master stores for a named framework.
 //!
-//! One write is in flight at a time, and later changes are collected for the next write. Each call and acknowledgement
-//! waits until all changes before it are stored.
+//! Only one write is in flight at a time. The session collects later changes for the next write. Each call and each
+//! acknowledgement waits until the master has stored all changes that the scheduler made earlier.
 
 use crate::{Outcome, Session, outgoing::Outgoing};
 use proto_types::{
@@ -14,9 +14,11 @@ use proto_types::{
 pub(crate) struct StoredState {
     /// The version and the entries that have arrived on the current stream so far.
     received: Option<(u64, Entries)>,
-    /// The latest version that the master has stored. It is `None` until the scheduler first becomes active.
+    /// The latest version of the state that the master has stored. This is `None` until this scheduler first becomes
+    /// the active scheduler.
     stored: Option<u64>,
-    /// The changes that make the next version. The session repeats this write unchanged until the master answers.
+    /// The changes in the current write, which creates the next version of the state. The session repeats this write
+    /// unchanged until the master answers.
     next: Option<Changes>,
     gathered: Changes,
 }
@@ -26,7 +28,8 @@ impl StoredState {
         self.stored
     }
 
-    /// The version that will contain all changes so far. Returns `None` if they are all stored.
+    /// The version of the state that will contain all changes made so far. Returns `None` if the master has already
+    /// stored all changes.
     pub(crate) fn awaited_version(&self) -> Option<u64> {
         let unstored = u64::from(self.next.is_some()) + u64::from(!self.gathered.0.is_empty());
         self.stored.filter(|_| unstored > 0).map(|stored| stored + unstored)
@@ -49,7 +52,8 @@ impl StoredState {
 }
 
 impl Session {
-    /// Delivers the received state. It is complete, because the master sends it before it confirms the subscription.
+    /// Passes the received state to the scheduler. The state is complete at this point, because the master sends all
+    /// parts before it confirms the subscription.
     pub(crate) fn deliver_state(&mut self) {
         if let Some((version, entries)) = self.state.received.take() {
             self.state.stored = Some(version);

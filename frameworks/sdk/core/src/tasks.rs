@@ -3,23 +3,24 @@
 use proto_types::{AgentId, KillPolicy, TaskId, TaskState, TaskStatus, status::MASTER_SEQUENCES};
 use std::collections::{BTreeMap, VecDeque};
 
-/// How many ended tasks the session remembers in order to detect duplicate updates. A duplicate for a forgotten task
-/// reaches the scheduler again.
+/// How many ended tasks the session remembers in order to detect duplicate updates. If a duplicate arrives for a task
+/// that the session has forgotten, the scheduler gets that update a second time.
 const ENDED_TASKS_MAX: usize = 20_000;
 
-/// How many kills of untracked tasks the session remembers. Further kills are sent once, but never repeated.
+/// The scheduler may kill tasks that the session does not track. The session remembers up to this many such kills, so
+/// that it can repeat them. Any further kills are sent once, and never repeated.
 const PENDING_KILLS_MAX: usize = 10_000;
 
 /// The progress of a task's launch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
-    /// The launch is queued or sent, and has no verdict yet.
+    /// The launch is queued or sent, and the master has not accepted or rejected it yet.
     Launching,
     /// The outcome of the launch is unknown, so the session reconciles the task.
     Unresolved,
     /// The master accepted the launch, but no status has arrived yet.
     Accepted,
-    /// A status has arrived. These are the values of the latest one.
+    /// A status has arrived. The fields hold the values from the latest status.
     Reported { state: TaskState, healthy: Option<bool> },
 }
 
@@ -28,13 +29,17 @@ pub(crate) enum Phase {
 pub(crate) struct Task {
     pub(crate) phase: Phase,
     agent: Option<AgentId>,
-    /// The sequence numbers of the last delivered updates: first the agent's, then the master's.
+    /// The sequence numbers of the last updates that the session delivered to the scheduler. Index 0 is for updates
+    /// from the agent, and index 1 is for updates from the master.
     delivered: [u64; 2],
-    /// The sequence numbers of the last updates that the scheduler has handled, in the same order.
+    /// The sequence numbers of the last updates that the scheduler has handled. Index 0 is for updates from the agent,
+    /// and index 1 is for updates from the master.
     handled: [u64; 2],
-    /// Grows with each change of the task. The answer to a query that was sent at a lower version may be outdated.
+    /// A counter that grows with each change of the task. If the counter has grown since a reconciliation query was
+    /// sent, the answer to that query may be outdated.
     pub(crate) version: u64,
-    /// Set if the scheduler has killed the task. It holds the shortest times of all its kills.
+    /// The kill policy, if the scheduler has killed the task. After several kills, this holds the shortest drain time
+    /// and the shortest grace period that any of the kills asked for.
     kill: Option<KillPolicy>,
 }
 
@@ -43,13 +48,14 @@ pub(crate) struct Task {
 pub(crate) enum Admission {
     /// The update is new, so the scheduler gets it.
     Deliver,
-    /// The scheduler has handled the update, but the acknowledgement was lost. The session acknowledges up to this
-    /// sequence number again.
+    /// The scheduler has already handled the update, but the acknowledgement was lost. The session sends the
+    /// acknowledgement again, up to this sequence number.
     Acknowledge(u64),
-    /// An earlier status has told the scheduler of the task's end. The session acknowledges this update once the
-    /// scheduler has handled that status.
+    /// The scheduler does not get this update, because an earlier status has already told the scheduler that the task
+    /// has ended. The session acknowledges this update once the scheduler has handled that earlier status.
     AfterEnd,
-    /// The update was already delivered, and still waits for its acknowledgement.
+    /// The update is a duplicate that the session ignores. The scheduler has already received the update, but has not
+    /// finished handling it, so it cannot be acknowledged yet.
     Drop,
 }
 
@@ -59,8 +65,8 @@ pub(crate) struct Tasks {
     by_id: BTreeMap<TaskId, Task>,
     /// The ended tasks, oldest first.
     ended: VecDeque<TaskId>,
-    /// The kills of tasks that the session does not track yet, such as an earlier scheduler's tasks on disconnected
-    /// agents.
+    /// The scheduler's kills of tasks that the session does not track yet. An example is a task that an earlier
+    /// scheduler launched, and whose agent is disconnected.
     pending_kills: BTreeMap<TaskId, KillPolicy>,
     max: usize,
 }
@@ -75,7 +81,8 @@ impl Task {
     }
 }
 
-/// Returns 0 for a sequence number of the agent, and 1 for one of the master.
+/// Returns 0 if the sequence number belongs to an update from the agent, and 1 if it belongs to an update from the
+/// master.
 fn sequence_range(sequence: u64) -> usize {
     usize::from(sequence >= MASTER_SEQUENCES)
 }
@@ -109,20 +116,22 @@ impl Tasks {
         self.by_id.insert(task, Task::new(Phase::Launching, agent));
     }
 
-    /// Records that the master accepted the launch. Returns the policy of a kill that has waited for this verdict.
+    /// Records that the master accepted the launch. If the scheduler has killed the task while the launch was pending,
+    /// returns the kill policy, and the caller must send the kill now.
     pub(crate) fn mark_accepted(&mut self, task: &TaskId) -> Option<KillPolicy> {
         let task = self.by_id.get_mut(task)?;
         if !matches!(task.phase, Phase::Launching | Phase::Unresolved) {
             return None;
         }
         task.phase = Phase::Accepted;
-        // Queries that were sent before the verdict may have missed the launch.
+        // A reconciliation query that was sent before the master accepted the launch may have missed the task. Raising
+        // the version marks the answer to such a query as outdated.
         task.version += 1;
         task.kill
     }
 
-    /// Forgets a task that was never launched. Returns false if the task is not tracked, or if a status shows that it
-    /// was launched.
+    /// Forgets a task that was never launched. Returns false if the task is not tracked, or if a status update shows
+    /// that the task was launched.
     pub(crate) fn forget_unreported(&mut self, task: &TaskId) -> bool {
         let unreported = self.by_id.get(task).is_some_and(|task| !matches!(task.phase, Phase::Reported { .. }));
         if unreported {
@@ -142,8 +151,8 @@ impl Tasks {
         unknown
     }
 
-    /// Records that the scheduler wants to kill this task. Returns whether to send the kill now: not if the task has
-    /// ended, or if its launch has no verdict yet.
+    /// Records that the scheduler wants to kill this task. Returns true if the caller should send the kill now. Returns
+    /// false if the task has ended, or if the master has not accepted the task's launch yet.
     pub(crate) fn want_killed(&mut self, task: &TaskId, policy: KillPolicy) -> bool {
         let Some(task) = self.by_id.get_mut(task) else {
             if let Some(kill) = self.pending_kills.get_mut(task) {
@@ -160,7 +169,7 @@ impl Tasks {
         !matches!(task.phase, Phase::Launching | Phase::Unresolved)
     }
 
-    /// The tasks that the scheduler has killed and that have not ended.
+    /// The tasks that the scheduler has asked to kill, and that have not ended yet.
     pub(crate) fn to_be_killed(&self) -> Vec<(TaskId, KillPolicy)> {
         let with_policy = |(id, task): (&TaskId, &Task)| {
             let launched = matches!(task.phase, Phase::Accepted | Phase::Reported { .. });
@@ -181,7 +190,7 @@ impl Tasks {
         tasks.map(|(id, task)| (id.clone(), task.agent.clone())).collect()
     }
 
-    /// Whether the scheduler has killed this task while the session did not track it.
+    /// Whether the scheduler asked to kill this task at a time when the session did not track the task.
     pub(crate) fn has_pending_kill(&self, task: &TaskId) -> bool {
         self.pending_kills.contains_key(task)
     }
@@ -196,8 +205,8 @@ impl Tasks {
         })
     }
 
-    /// Decides what to do with an update, and records it if it is new. `is_explicit` says whether the scheduler
-    /// acknowledges updates itself.
+    /// Decides what to do with a status update, and records the update if it is new. `is_explicit` says whether the
+    /// scheduler acknowledges updates itself.
     pub(crate) fn admit(&mut self, status: &TaskStatus, is_explicit: bool) -> Admission {
         let task = self.entry(&status.task);
         let index = sequence_range(status.sequence);
@@ -209,8 +218,9 @@ impl Tasks {
                 return Admission::Drop;
             }
             task.delivered[index] = status.sequence;
-            // An answer to a reconciliation may overtake the last update. The scheduler may not have stored that end
-            // yet, and the agent forgets the task once the update is acknowledged.
+            // A reconciliation answer may report a task's end before the terminal update arrives. A scheduler that
+            // acknowledges updates itself still gets the terminal update. It may not have stored the task's end yet,
+            // and the agent forgets the task as soon as the update is acknowledged.
             let repeats_end = matches!(task.phase, Phase::Reported { state, .. } if state == status.state);
             if task.has_ended() && !(is_explicit && repeats_end) {
                 return Admission::AfterEnd;
@@ -220,7 +230,7 @@ impl Tasks {
         Admission::Deliver
     }
 
-    /// Records a status that the scheduler gets.
+    /// Records a status that the session is about to deliver to the scheduler.
     pub(crate) fn record_status(&mut self, status: &TaskStatus) {
         let task = self.entry(&status.task);
         let had_ended = task.has_ended();
@@ -247,7 +257,8 @@ impl Tasks {
         }
     }
 
-    /// Forgets a task that the master does not know. An ended task stays, so that duplicate updates are still detected.
+    /// Forgets a task that the master does not know. If the task has ended, the session keeps its entry, so that
+    /// duplicate updates are still detected.
     pub(crate) fn forget(&mut self, task: &TaskId) {
         self.pending_kills.remove(task);
         if self.by_id.get(task).is_some_and(|task| !task.has_ended()) {

@@ -95,7 +95,7 @@ impl World {
         world
     }
 
-    /// A world whose session is subscribed.
+    /// Creates a test setup in which the session is already subscribed.
     fn subscribed() -> Self {
         let mut world = Self::new();
         world.accept_subscription();
@@ -136,7 +136,7 @@ impl World {
     fn advance(&mut self, time: Duration) {
         self.now += time;
         self.handle(Input::Tick);
-        // If a tick left the deadline in the past, a shell would tick in a busy loop.
+        // If the next deadline were still in the past after a tick, a shell would tick in a busy loop.
         let due = self.session.next_deadline();
         assert!(due.is_none_or(|due| due > Monotonic(self.now)), "{due:?} is due at {:?}", self.now);
     }

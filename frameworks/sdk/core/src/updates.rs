@@ -1,19 +1,20 @@
-//! Delivers each status update once, and acknowledges it after the scheduler has handled it.
+//! Delivers each status update once, and acknowledges the update after the scheduler has handled it.
 
 use crate::{Session, tasks::Admission};
 use proto_types::{SchedulerEvent, TaskId, TaskStatus, status::MASTER_SEQUENCES};
 use std::collections::{BTreeMap, VecDeque};
 
-/// The acknowledgements that are not sent yet. Each one also covers the task's earlier updates from the same source,
-/// which is the agent or the master.
+/// The acknowledgements that are not sent yet. An acknowledgement also covers the task's earlier updates from the same
+/// source. The source is either the agent or the master.
 #[derive(Debug, Default)]
 pub(crate) struct Acknowledgements {
     /// The updates that were delivered, but that the scheduler may not have handled yet.
     delivered: Vec<(TaskId, u64)>,
-    /// The acknowledgements that wait for a write of the state, as state version, task and sequence number.
+    /// The acknowledgements that must wait until the master has stored a change of the framework's state. Each entry
+    /// holds the awaited version of the state, the task, and the update's sequence number.
     unstored: VecDeque<(u64, TaskId, u64)>,
     ready: BTreeMap<(TaskId, bool), u64>,
-    /// Whether the scheduler is still handling an update or an answer.
+    /// Whether the scheduler is still handling a status update or a reconciliation answer.
     is_handling: bool,
 }
 
@@ -27,7 +28,7 @@ impl Acknowledgements {
         self.ready.len()
     }
 
-    /// Queues the acknowledgements of a lost call again.
+    /// Queues acknowledgements again after the Acknowledge call that carried them was lost.
     pub(crate) fn retry(&mut self, batch: Vec<(TaskId, u64)>) {
         for (task, sequence) in batch {
             self.add(task, sequence);
@@ -98,7 +99,8 @@ impl Session {
         }
     }
 
-    /// Releases the acknowledgements that have waited for this version of the state.
+    /// Queues the acknowledgements that were waiting for the master to store the framework's state up to version
+    /// `stored`.
     pub(crate) fn release_acknowledgements(&mut self, stored: u64) {
         while let Some((_, task, sequence)) =
             self.acknowledgements.unstored.pop_front_if(|(version, ..)| *version <= stored)

@@ -35,14 +35,15 @@ impl Session {
             }
             UserCall::Stop if self.stopping.as_ref().is_some_and(|stopping| !stopping.teardown) => {}
             UserCall::Stop => {
-                // A stop during a teardown ends the session at once, without the teardown's answer.
+                // If the scheduler stops during a teardown, the session ends at once, without waiting for the master to
+                // confirm the teardown.
                 let timeout = if self.stopping.is_some() { Duration::ZERO } else { STOP_TIMEOUT };
                 self.stopping = Some(Stopping { teardown: false, deadline: self.now + timeout });
             }
         }
     }
 
-    /// Appends a call to the queue without merging it. If the queue is full, the call fails.
+    /// Appends a call to the queue without merging it into another call. If the queue is full, the call fails.
     pub(crate) fn enqueue(&mut self, call: Outgoing) {
         if self.calls.queue_length() < WAITING_MAX || matches!(call, Outgoing::Teardown) {
             return self.calls.push(call);
@@ -93,14 +94,15 @@ impl Session {
     }
 
     fn on_kill(&mut self, tasks: Vec<TaskId>, policy: KillPolicy) {
-        // A kill must not overtake the launch of its task, so it waits for the verdict.
+        // A kill must not overtake the launch of its task, so the kill waits until the master has accepted the launch.
         let killable: Vec<TaskId> = tasks.into_iter().filter(|task| self.tasks.want_killed(task, policy)).collect();
         if !killable.is_empty() {
             self.calls.kill(killable, policy);
         }
     }
 
-    /// Repeats all kills, because the old master may have failed before it passed them to the agents.
+    /// Sends all of the scheduler's kills again, because the previous master may have failed before it passed the kills
+    /// to the agents.
     pub(crate) fn kill_again(&mut self) {
         for (task, policy) in self.tasks.to_be_killed() {
             self.calls.kill(vec![task], policy);

@@ -1,4 +1,4 @@
-//! Writes a session's effects as lines of a conversation.
+//! Formats a session's effects as lines of a recorded conversation between a scheduler and a master.
 
 use super::line::Line;
 use framework_core::{CallId, Effect, Outcome};

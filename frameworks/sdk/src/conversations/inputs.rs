@@ -1,4 +1,4 @@
-//! Reads the inputs of a conversation.
+//! Parses the session's inputs from the lines of a recorded conversation between a scheduler and a master.
 
 use super::line::Line;
 use crate::{transport, validate::invalid_tasks};
@@ -71,7 +71,8 @@ fn reply(line: &Line) -> Reply {
 }
 
 fn user_call(line: &Line) -> UserCall {
-    // A scheduler names no session, but the functions that read requests need one.
+    // The scheduler's calls in a recording have no session id, but the functions that read requests require a session
+    // id. Fill in "-".
     macro_rules! read {
         ($request:ident $(, $id:ident)?) => {
             v1::$request { session_id: "-".to_owned(), $($id: "-".to_owned(),)? ..line.message() }.read().unwrap().1

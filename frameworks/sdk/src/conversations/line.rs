@@ -1,4 +1,4 @@
-//! One line of a conversation.
+//! One line of a recorded conversation between a scheduler and a master.
 
 use prost::Message;
 use protox::prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor};
@@ -56,7 +56,8 @@ impl Line {
     }
 }
 
-/// Compares messages and not their texts, which differ between protobuf libraries.
+/// Compares the parsed protobuf messages instead of their texts, because the text format differs between protobuf
+/// libraries.
 impl PartialEq for Line {
     fn eq(&self, other: &Self) -> bool {
         self.head == other.head && self.dynamic_message() == other.dynamic_message()

@@ -1,4 +1,5 @@
-//! Replays the recorded conversations, as the Python package does. `frameworks/conversations/README.md` has the format.
+//! Replays recorded conversations between a scheduler and a master, as the tests of the Python package do.
+//! `frameworks/conversations/README.md` describes the format.
 
 mod effects;
 mod inputs;
@@ -8,7 +9,8 @@ use framework_core::{Input, Moment, Session};
 use line::Line;
 use std::{fs, path::Path, time::Duration};
 
-/// Returns the first difference between a conversation and the session's behaviour.
+/// Replays a recorded conversation against a new session. The error describes the first point at which the session
+/// behaves differently from the recording.
 fn replay(text: &str) -> Result<(), String> {
     let mut lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty() && !line.starts_with('#'));
     let mut next = lines.next();

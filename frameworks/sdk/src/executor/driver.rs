@@ -20,15 +20,17 @@ use tonic::{Code, Status, Streaming, transport::Channel};
 const BATCH_MAX: usize = 256;
 /// The maximum number of queued messages to the agent. When the queue is full, the driver waits.
 const OUTGOING_MAX: usize = 64;
-/// The largest event that is accepted. A task group with its sandboxes' paths can exceed gRPC's default of 4 MiB.
+/// The maximum size of an event from the agent. A task group together with the paths of its sandboxes can exceed gRPC's
+/// default limit of 4 MiB.
 const EVENT_BYTES_MAX: usize = 64 << 20;
-/// The pauses between attempts to reach the agent. They are short, so that a restart of the agent causes little delay.
+/// The pauses between attempts to reach the agent. The pauses are short, so that a restart of the agent causes little
+/// delay.
 const RETRY: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 
 /// Why an executor could not start or had to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// No agent started this process.
+    /// This process was not started by an agent, so the environment lacks the executor's settings.
     #[error(transparent)]
     Environment(#[from] InvalidEnvironment),
     /// The agent refused the executor.
@@ -71,7 +73,8 @@ async fn run_in<E: Executor>(environment: Environment, executor: &mut E) -> Resu
     }
 }
 
-/// `FailedPrecondition` means that the agent has replaced or forgotten this process.
+/// Whether the executor must give up after an error with this code. `FailedPrecondition` is such a code, because it
+/// means that the agent has replaced or forgotten this executor process.
 const fn is_final(code: Code) -> bool {
     matches!(
         code,
@@ -87,7 +90,7 @@ struct Driver<'a, E> {
     executor: &'a mut E,
     reporter: Reporter,
     commands: mpsc::Receiver<Command>,
-    /// The commands of handlers and reporters that are not carried out yet.
+    /// The commands from the executor's handlers and from `Reporter`s that the driver has not carried out yet.
     pending: VecDeque<Command>,
     updates: Updates,
     stopping: bool,
@@ -172,7 +175,7 @@ impl<E: Executor> Driver<'_, E> {
                 }
             }
             ToExecutor::Message(data) => self.call_handler(|executor, context| executor.message(context, data)),
-            // Only the built-in executor gets these.
+            // The agent sends `ControlTask` only to the built-in executor, so a custom executor can ignore it.
             ToExecutor::ControlTask(_) => {}
             ToExecutor::Shutdown { grace } => self.call_handler(|executor, context| executor.shutdown(context, grace)),
             ToExecutor::FrameworkRemoved => self.call_handler(|executor, context| executor.framework_removed(context)),
@@ -206,7 +209,8 @@ impl<E: Executor> Driver<'_, E> {
         Ok(())
     }
 
-    /// Waits before the next connection attempt. Updates are kept meanwhile, and messages are dropped.
+    /// Waits before the next attempt to connect to the agent. During the wait, the driver keeps new status updates for
+    /// later, and drops messages to the scheduler.
     async fn wait(&mut self, wait: Duration) {
         let deadline = tokio::time::Instant::now() + wait;
         loop {

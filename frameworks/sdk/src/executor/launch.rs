@@ -4,19 +4,20 @@ use crate::TaskInfo;
 use proto_types::executor_messages;
 use std::{path::PathBuf, sync::Arc};
 
-/// One task to start. The environment of its command names the GPUs that it may use.
+/// One task to start. The environment variables in the task's command name the GPUs that the task may use.
 ///
 /// This struct will never get new fields, so executors and their tests can construct and destructure it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskLaunch {
     /// The task's description.
     pub task: Arc<TaskInfo>,
-    /// The task's sandbox directory, which contains its volumes. It belongs to the executor's user.
+    /// The task's sandbox directory, which contains the task's volumes. The directory is owned by the executor's Unix
+    /// user.
     pub sandbox: PathBuf,
-    /// The user to run the task as, unless its command names one.
+    /// The Unix user to run the task as, unless the task's command names another user.
     pub user: Option<String>,
-    /// Whether an earlier run of this executor already received the task. If so, adopt the task or report it as failed.
-    /// Never start it again.
+    /// Whether an earlier run of this executor already received the task. If so, adopt the task's running process, or
+    /// report the task as failed. Never start the task again.
     pub adopt: bool,
 }
 

@@ -1,8 +1,8 @@
 //! Write a custom executor. An executor runs a framework's tasks on an agent.
 //!
-//! Implement [`Executor`] and [`run`] it. The agent starts your program and passes its settings in environment
-//! variables. The driver connects to the agent's Unix socket and keeps every update until the agent has stored it. If
-//! the agent restarts, the driver reconnects and the tasks keep running.
+//! Implement [`Executor`] and [`run`] it. The agent starts your program, and passes the executor's settings in
+//! environment variables. The driver connects to the agent's Unix socket, and keeps every status update until the agent
+//! has stored the update. If the agent restarts, the driver reconnects and the tasks keep running.
 
 mod driver;
 mod environment;
@@ -28,7 +28,7 @@ const COMMANDS_MAX: usize = 1024;
 #[expect(unused_variables, reason = "the names of parameters without a use are documentation here")]
 pub trait Executor: Send {
     /// The executor has connected to the agent, for the first time or after the agent's restart. `kill_grace` is the
-    /// grace period of tasks that set none.
+    /// default grace period, for tasks whose kill policy has none.
     fn connected(&mut self, context: &mut Context<'_>, agent: &AgentId, hostname: &str, kill_grace: Duration) {}
 
     /// The connection to the agent is lost. Tasks keep running, and the driver keeps their updates.
@@ -39,14 +39,15 @@ pub trait Executor: Send {
     fn launch(&mut self, context: &mut Context<'_>, tasks: Vec<TaskLaunch>, group: bool);
 
     /// Kill a task. Unset fields of the policy come from the task's own kill policy, or else from the agent's defaults.
-    /// Report the task as KILLING as soon as it starts draining. A second kill can only shorten its remaining time.
-    /// If the task has not ended 25 s after that time, the agent kills the executor.
+    /// Report the task as KILLING as soon as its drain time starts. A second kill can only shorten the time that the
+    /// task has left. If the task has not ended 25 s after its drain time and grace period, the agent kills the
+    /// executor.
     fn kill(&mut self, context: &mut Context<'_>, task: TaskId, policy: KillPolicy);
 
     /// A message from the scheduler has arrived.
     fn message(&mut self, context: &mut Context<'_>, data: Vec<u8>) {}
 
-    /// Kill all tasks without draining them, then call [`Context::stop`].
+    /// Kill all tasks without waiting for their drain time, then call [`Context::stop`].
     fn shutdown(&mut self, context: &mut Context<'_>, grace: Option<Duration>);
 
     /// The framework was removed, so the executor may delete its data for that framework. By default, this calls
@@ -80,8 +81,8 @@ enum Command {
 impl Context<'_> {
     /// Sends a status update. If the agent is down, the driver keeps the update until the agent is back.
     ///
-    /// If an update exceeds 512 KiB, the driver replaces its content with an error message and turns FINISHED into
-    /// FAILED.
+    /// If an update exceeds 512 KiB, the driver replaces the update's content with an error message, and changes the
+    /// state FINISHED to FAILED.
     pub fn update(&mut self, status: TaskStatus) {
         self.commands.push_back(Command::Update(Box::new(status)));
     }
@@ -107,8 +108,8 @@ impl Context<'_> {
 impl Reporter {
     /// Sends a status update. If the agent is down, the driver keeps the update until the agent is back.
     ///
-    /// If an update exceeds 512 KiB, the driver replaces its content with an error message and turns FINISHED into
-    /// FAILED.
+    /// If an update exceeds 512 KiB, the driver replaces the update's content with an error message, and changes the
+    /// state FINISHED to FAILED.
     pub async fn update(&self, status: TaskStatus) {
         // Sending only fails if the driver has stopped, and then the process is about to exit.
         let _ = self.commands.send(Command::Update(Box::new(status))).await;

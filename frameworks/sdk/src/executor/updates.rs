@@ -28,8 +28,8 @@ impl Updates {
         !known
     }
 
-    /// Numbers an update and keeps it. Returns `None` if the task is unknown or has ended, because no update may follow
-    /// a terminal state.
+    /// Numbers an update, and keeps it until the agent acknowledges it. Returns `None` if the task is unknown. Also
+    /// returns `None` if the task has ended, because no update may follow a terminal state.
     pub(super) fn add(&mut self, status: TaskStatus) -> Option<NumberedStatus> {
         let updates = self.by_task.get_mut(&status.task)?;
         if updates.has_ended {
@@ -42,8 +42,8 @@ impl Updates {
         Some(numbered)
     }
 
-    /// Drops the task's updates up to `number`, because the agent has stored them. An ended task is forgotten with its
-    /// last update.
+    /// Drops the task's updates up to `number`, because the agent has stored these updates. If that includes the
+    /// terminal update, the task is forgotten.
     pub(super) fn acknowledge(&mut self, task: &TaskId, number: u64) {
         let Some(updates) = self.by_task.get_mut(task) else { return };
         while updates.unacknowledged.front().is_some_and(|first| first.number <= number) {
@@ -69,7 +69,8 @@ impl Updates {
     }
 }
 
-/// Replaces an oversized update. The agent would refuse the executor because of it, which would end all its tasks.
+/// Replaces an oversized update by a small update with an error message. An oversized update would make the agent
+/// refuse the executor, and that would end all of the executor's tasks.
 fn within_limit(update: NumberedStatus) -> NumberedStatus {
     let Err(invalid) = check_update_size(&update) else { return update };
     let TaskStatus { task, state, source, timestamp, healthy, exit_code, signal, .. } = update.status;

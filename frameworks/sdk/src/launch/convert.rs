@@ -1,4 +1,4 @@
-//! Converts between the public types of a launch and those of the cores and the wire.
+//! Converts between the SDK's public types for a launch, the internal types of `proto_types`, and the protobuf types.
 
 use super::{
     Acceptance, Launch, TaskInfo,

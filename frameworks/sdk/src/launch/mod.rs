@@ -1,5 +1,5 @@
-//! The public types of a launch. Their fields never change, while the internal types of the same names may get new
-//! ones.
+//! The public types of a launch. The fields of these types never change, whereas the internal types of the same names
+//! may get new fields.
 
 mod convert;
 mod task_info;

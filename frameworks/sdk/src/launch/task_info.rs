@@ -15,20 +15,22 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// The label that holds [`TaskInfo::keep_place`]. It exists only in this type, and is never sent.
+/// The label that holds [`TaskInfo::keep_place`]. The label exists only inside the SDK, and is never sent.
 pub(super) const KEEP_PLACE: &str = "proffer.keep_place_ms";
-/// The label that holds [`TaskInfo::demand_id`]. It is never sent either.
+/// The label that holds [`TaskInfo::demand_id`]. The label exists only inside the SDK, and is never sent.
 pub(super) const DEMAND_ID: &str = "proffer.demand_id";
-/// The label that holds [`TaskInfo::login`], as `UID:GID:UMASK`. It is never sent either.
+/// The label that holds [`TaskInfo::login`], as `UID:GID:UMASK`. The label exists only inside the SDK, and is never
+/// sent.
 pub(super) const LOGIN: &str = "proffer.login";
 
 /// A task as its framework describes it.
 ///
-/// This struct will never get new fields, so programs can construct and destructure it. Other settings are methods, such
-/// as [`Self::successor_of`] and [`Self::exclusive_cores`]. The labels and the environment hold their values.
+/// This struct will never get new fields, so programs can construct and destructure it. Further settings are available
+/// through methods, such as [`Self::successor_of`] and [`Self::exclusive_cores`]. The values of these settings are
+/// stored in the task's labels and environment variables.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskInfo {
-    /// The task's id. The framework must never have used it before.
+    /// The task's id. The framework must never have used this id for another task.
     pub id: TaskId,
     /// The task's display name.
     pub name: String,
@@ -36,13 +38,13 @@ pub struct TaskInfo {
     pub resources: Resources,
     /// The command that the task runs.
     pub command: Command,
-    /// The task's container. Without one, the task runs as a process on the agent's machine.
+    /// The task's container. With `None`, the task runs as a plain process on the agent's machine.
     pub container: Option<Container>,
     /// The task's health check.
     pub health_check: Option<HealthCheck>,
     /// How much time the task gets to stop after a kill.
     pub kill_policy: KillPolicy,
-    /// The time limit. After it, the agent kills the task and reports it as FAILED.
+    /// The task's time limit. If the task runs for longer, the agent kills the task and reports it as FAILED.
     pub max_completion_time: Option<Duration>,
     /// Labels of your choice.
     pub labels: Labels,
@@ -71,7 +73,7 @@ impl TaskInfo {
         self.labels.get(JOB_LABEL)?.parse().ok()
     }
 
-    /// How long the master keeps the task's resources for a replacement after the task ends.
+    /// How long the master holds the task's resources back for a replacement task after this task has ended.
     #[must_use]
     pub fn keep_place(&self) -> Option<Duration> {
         self.labels.get(KEEP_PLACE)?.parse().ok().map(Duration::from_millis)
@@ -82,7 +84,7 @@ impl TaskInfo {
         self
     }
 
-    /// The id of the demand that the task serves.
+    /// The id of the demand with which the scheduler told the master that this task was waiting for resources.
     #[must_use]
     pub fn demand_id(&self) -> Option<&str> {
         self.labels.get(DEMAND_ID).map(String::as_str)
@@ -93,7 +95,7 @@ impl TaskInfo {
         self
     }
 
-    /// The login from which the task was submitted.
+    /// The Unix ids and the umask of the login session from which the task was submitted.
     #[must_use]
     pub fn login(&self) -> Option<proto_types::Login> {
         let mut numbers = self.labels.get(LOGIN)?.split(':').map(|number| number.parse().ok());
@@ -113,7 +115,8 @@ impl TaskInfo {
         self.resources.iter().filter_map(|resource| resource.kind.volume.as_ref())
     }
 
-    /// The persistent volumes that the task mounts from the resources of another task in its group.
+    /// The persistent volumes that this task mounts, but that belong to the resources of another task in the same
+    /// group.
     pub fn borrowed_volumes(&self) -> impl Iterator<Item = &VolumeId> {
         let mounted = self.command.directories.iter().filter_map(|directory| match &directory.source {
             DirectorySource::Volume(id) => Some(id),
@@ -122,18 +125,20 @@ impl TaskInfo {
         mounted.filter(|id| self.own_volumes().all(|own| own != *id))
     }
 
-    /// The id of the first task in this task's chain. Returns `None` if the task is not a successor.
+    /// If this task is a successor that waits on the agent behind other tasks, returns the id of the first task in that
+    /// sequence. Otherwise, returns `None`.
     #[must_use]
     pub fn successor_of(&self) -> Option<&str> {
         self.labels.get(SUCCESSOR_OF).map(String::as_str)
     }
 
-    /// Makes this task a successor in the chain that begins with `first`.
+    /// Makes this task a successor of `first`. The task then waits on the agent until `first` and any earlier
+    /// successors have ended.
     pub fn follow(&mut self, first: &TaskId) {
         self.labels.insert(SUCCESSOR_OF.to_owned(), first.to_string());
     }
 
-    /// How much the task may use above its resources.
+    /// The task's CPU and memory limits, which may be higher than the resources that the task requests.
     ///
     /// # Errors
     /// The label [`LIMITS`] is malformed, or a limit is below the task's resources.
@@ -158,15 +163,16 @@ impl TaskInfo {
         self.limits().ok()?.cpus?.amount()
     }
 
-    /// The maximum memory of the task in MiB: its limit, or else its `mem`. `None` means unlimited.
+    /// The most memory that the task may use, in MiB. This is the task's memory limit, or the requested `mem` if the
+    /// task has no limit. `None` means unlimited.
     #[must_use]
     pub fn memory_limit(&self) -> Option<Scalar> {
         let requested = Limit::Amount(self.resources.scalar(&ResourceName::Mem));
         self.limits().unwrap_or_default().mem.unwrap_or(requested).amount().filter(|amount| *amount > Scalar::ZERO)
     }
 
-    /// Whether the task's limits allow more memory than it requests. Such tasks are killed first if the machine's
-    /// memory is full.
+    /// Whether the task's memory limit is higher than its requested memory. Such tasks are killed first if the machine
+    /// runs out of memory.
     #[must_use]
     pub fn may_exceed_memory(&self) -> bool {
         let limit = self.limits().unwrap_or_default().mem;
@@ -191,10 +197,11 @@ impl TaskInfo {
         list.and_then(|list| list.split(',').map(|core| core.parse().ok()).collect()).unwrap_or_default()
     }
 
-    /// Sets [`Self::assigned_cores`]. Only agents need this. They overwrite any value that a framework has set.
+    /// Sets [`Self::assigned_cores`]. Only agents need this method. An agent overwrites any value that a framework has
+    /// set.
     pub fn set_assigned_cores(&mut self, cores: &[u32]) {
         if cores.is_empty() {
-            // A job may have inherited the variable from the job that submitted it.
+            // Remove any stale value. A job may have inherited the variable from another job that submitted it.
             self.command.environment.remove(CORES);
         } else {
             self.command.environment.insert(CORES.to_owned(), core_list(cores));
@@ -252,7 +259,8 @@ impl TaskInfo {
         old_forms::private_ipc(&self.command.environment)
     }
 
-    /// Names the setting of this task that an agent with the given task format cannot read, if there is one.
+    /// Returns a setting of this task that is too new for an agent that only reads task descriptions up to `format`.
+    /// Returns `None` if such an agent can read the whole task.
     #[must_use]
     pub fn unreadable(&self, format: u32, own_executor: bool) -> Option<String> {
         self.clone().into_typed().unreadable(format, own_executor)

@@ -5,7 +5,7 @@ use proffer_proto::convert::status::is_unknown_call;
 use tonic::Status;
 
 impl Operator {
-    /// Stops offering an agent's resources. Its tasks keep running.
+    /// Stops offering an agent's resources. The agent's tasks keep running.
     ///
     /// # Errors
     /// The call failed.
@@ -18,7 +18,8 @@ impl Operator {
         .map(|_: v1::DeactivateAgentResponse| ())
     }
 
-    /// Stops offering an agent's resources, and stops its tasks or lets their frameworks move them.
+    /// Stops offering an agent's resources. The master then stops the agent's tasks, or lets each framework move its
+    /// own tasks.
     ///
     /// # Errors
     /// The call failed.

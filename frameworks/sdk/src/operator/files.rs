@@ -12,7 +12,8 @@ pub struct FileWanted {
     pub framework: String,
     /// The task's id.
     pub task: String,
-    /// The task's agent, as named in its updates. If empty, the master looks it up.
+    /// The id of the task's agent, as the task's status updates give it. If this is empty, the master looks the agent
+    /// up.
     pub agent: String,
     /// The path in the task's sandbox. An empty path means the sandbox itself.
     pub path: String,
@@ -76,7 +77,7 @@ impl Operator {
         self.files(wanted, v1::FileAction::Read).await
     }
 
-    /// Reads a file, and follows it until its task has ended.
+    /// Reads a file, and keeps reading appended data until the task has ended.
     ///
     /// # Errors
     /// There is no such task or file, or the call failed.
@@ -84,8 +85,9 @@ impl Operator {
         self.files(wanted, v1::FileAction::Follow).await
     }
 
-    /// Reads the retained `stdout` or `stderr` of a task, oldest first. Offsets count from the first byte that the task
-    /// wrote. A gap between two chunks means that the agent has removed that output.
+    /// Reads as much of a task's `stdout` or `stderr` as the agent has kept, the oldest part first. Offsets count from
+    /// the first byte that the task wrote. A gap between the offsets of two chunks means that the agent has removed the
+    /// output in between.
     ///
     /// # Errors
     /// There is no such task or output, or the call failed.

@@ -2,7 +2,7 @@
 
 use super::{Operator, OperatorError, v1};
 
-/// The largest page size that the master allows. It minimises the round trips for long lists.
+/// The largest page size that the master allows. Using this size minimises the round trips for long lists.
 pub(super) const PAGE_SIZE: u32 = 1000;
 
 /// Selects the tasks to list.

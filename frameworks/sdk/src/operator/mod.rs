@@ -1,4 +1,5 @@
-//! A client for tools. It lists, changes and explains the cluster and reads sandbox files, through the leading master.
+//! A client for tools that talk to the leading master. The client lists and changes the cluster's objects, explains
+//! their states, and reads sandbox files.
 
 mod agents;
 mod files;
@@ -49,7 +50,7 @@ pub enum OperatorError {
     /// No master is the leader.
     #[error("the master at {master} does not lead and knows of no leader; try again in a few seconds")]
     NoLeader {
-        /// The master that reported this.
+        /// The address of the master that reported that it knows of no leader.
         master: String,
     },
     /// The master refused.
@@ -67,9 +68,9 @@ pub enum OperatorError {
 #[derive(Debug, Clone)]
 pub struct Operator {
     discovery: Discovery,
-    /// The master that answered last. Before any answer, this is the first address.
+    /// The master that answered last. Until a master has answered, this is the first configured address.
     master: MasterAddress,
-    /// The callback that gets the reason when a call has to wait for a leader.
+    /// The callback that is told the reason when a call has to wait for a leader.
     on_wait: Option<fn(&str)>,
 }
 
@@ -82,29 +83,29 @@ impl OperatorError {
 }
 
 impl Operator {
-    /// Creates a client of this master. If another master is the leader, the client uses that one.
+    /// Creates a client of this master. If another master is the leader, the client uses the leader.
     #[must_use]
     pub fn new(master: MasterAddress) -> Self {
         Self::of(vec![master])
     }
 
-    /// Creates a client that finds the leader through these masters. An empty list means the default address,
-    /// unless another person's cluster listens there.
-    /// The client learns and stores the other masters. A call waits up to 45 seconds while they elect a leader.
+    /// Creates a client that finds the leader through these masters. An empty list means the default address, unless
+    /// another person's cluster listens there. The client also learns the addresses of the other masters, and stores
+    /// them. While the masters are electing a leader, a call waits for up to 45 seconds.
     #[must_use]
     pub fn of(masters: Vec<MasterAddress>) -> Self {
         Self { discovery: discovery(&masters), master: masters.into_iter().next().unwrap_or_default(), on_wait: None }
     }
 
-    /// Uses this credential instead of the one that [`crate::channel`] would find.
+    /// Uses this credential instead of the default credential that [`crate::channel`] would find.
     #[must_use]
     pub fn with_credential(mut self, credential: Credential) -> Self {
         self.discovery = self.discovery.with_credential(credential);
         self
     }
 
-    /// Makes a call about users, tokens, certificates or the audit log. If this master is not the leader, the client
-    /// repeats the call at the leader.
+    /// Makes a call about users, tokens, certificates or the audit log. If the call reaches a master that is not the
+    /// leader, the client repeats the call at the leader.
     ///
     /// # Errors
     /// The call failed.
@@ -116,8 +117,8 @@ impl Operator {
             .await
     }
 
-    /// Calls any of the master's services. `call` gets the channel to use. If this master is not the leader, the client
-    /// repeats the call at the leader.
+    /// Calls any of the master's services. The closure `call` gets the channel to use. If the call reaches a master
+    /// that is not the leader, the client repeats the call at the leader.
     ///
     /// # Errors
     /// The call failed.
@@ -128,8 +129,8 @@ impl Operator {
         self.ask_over(call).await
     }
 
-    /// Sets a callback that gets the reason when a call waits more than two seconds for a leader. With it, a
-    /// call also waits a few seconds for a known master that is restarting.
+    /// Sets a callback that is told the reason when a call waits more than two seconds for a leader. If a callback is
+    /// set, a call also waits a few seconds for a known master that is restarting, instead of failing at once.
     #[must_use]
     pub fn on_wait(mut self, notify: fn(&str)) -> Self {
         self.on_wait = Some(notify);
@@ -142,14 +143,14 @@ impl Operator {
         &self.master
     }
 
-    /// The client's leader discovery. This method is for Proffer's own commands.
+    /// The object with which the client finds the leader. This method is for Proffer's own commands.
     #[doc(hidden)]
     #[must_use]
     pub fn discovery(&self) -> &Discovery {
         &self.discovery
     }
 
-    /// Waits until the master that answered last is replaced as the leader. Await this alongside a stream, because a
+    /// Waits until another master has replaced the leader that answered last. Await this alongside a stream, because a
     /// stream from a frozen or vanished leader takes half a minute to end.
     pub async fn leader_changed(&self) {
         match self.discovery.connected() {
@@ -199,7 +200,7 @@ impl Operator {
         self.explain(v1::explain_subject_request::Subject::FrameworkId(framework.to_owned())).await
     }
 
-    /// Explains a task's state. `task` is its id, or `framework/id`.
+    /// Explains a task's state. `task` is the task's id, or `framework/id`.
     ///
     /// # Errors
     /// The call failed.
@@ -228,7 +229,7 @@ impl Operator {
         .map(|_: v1::UpdateRoleResponse| ())
     }
 
-    /// Kills a task, and returns its framework's id.
+    /// Kills a task, and returns the id of the task's framework.
     ///
     /// # Errors
     /// The call failed.
@@ -254,7 +255,8 @@ impl Operator {
         .map(|_: v1::TeardownFrameworkResponse| ())
     }
 
-    /// Gives a framework with its state, tasks and reservations to another user, and supersedes its schedulers.
+    /// Gives a framework to another user, together with the framework's stored state, tasks and reservations. The
+    /// framework's current schedulers are superseded, and must stop.
     ///
     /// # Errors
     /// The call failed, or the master is older than 0.6.
@@ -271,7 +273,7 @@ impl Operator {
         self.hand_over_subject(v1::hand_over_request::Subject::AcceptedFrameworkId(framework.to_owned()), "").await
     }
 
-    /// Gives all frameworks and reservations of the user with this id to another user.
+    /// Gives all frameworks and reservations that the user `user_id` owns to the user `successor`.
     ///
     /// # Errors
     /// The call failed, or the master is older than 0.6.
@@ -292,7 +294,7 @@ impl Operator {
         .map(|_: v1::HandOverResponse| ())
     }
 
-    /// Explains an agent's state and the use of its resources. Older masters do not support this.
+    /// Explains an agent's state, and how the agent's resources are used. Older masters do not support this call.
     ///
     /// # Errors
     /// The call failed.
@@ -317,7 +319,7 @@ impl Operator {
             .await
     }
 
-    /// Makes a call at the leader, and again at the next one if the leader changes.
+    /// Makes a call to the leader. If the leader changes, repeats the call at the new leader.
     async fn ask_over<T, F>(&mut self, call: impl Fn(Channel) -> F) -> Result<T, OperatorError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
@@ -371,7 +373,7 @@ impl Operator {
                 self.discovery.forget(leader);
                 Ok(OperatorError::NoLeader { master })
             }
-            // A status without a source error comes from the master, and not from the connection.
+            // A gRPC status without a source error was sent by the master itself, so the connection has not failed.
             _ if std::error::Error::source(status).is_none() => {
                 Err(OperatorError::Failed { message: describe(status) })
             }

@@ -5,7 +5,8 @@ use proffer_proto::convert::status::is_unknown_call;
 use tonic::{Response, Status};
 
 impl Operator {
-    /// All persistent volumes that the caller may see. A master before 0.4 knows only the reserved ones.
+    /// All persistent volumes that the caller may see. A master older than release 0.4 knows only the volumes that
+    /// belong to a current reservation.
     ///
     /// # Errors
     /// A call failed.
@@ -16,8 +17,8 @@ impl Operator {
         }
     }
 
-    /// Returns all pages of volumes in one response, which also says whether the list is incomplete. Returns `None` if
-    /// the master is older than 0.4.
+    /// Reads all pages of the list of volumes, and returns them as one response. The response also says whether the
+    /// list is incomplete. Returns `None` if the master is older than release 0.4.
     ///
     /// # Errors
     /// A call failed.
@@ -48,7 +49,7 @@ impl Operator {
         .await
     }
 
-    /// Destroys a volume's data. [`Operator::volumes`] lists the volume until the data is gone.
+    /// Destroys a volume's data. [`Operator::volumes`] keeps listing the volume until the agent has removed the data.
     ///
     /// # Errors
     /// The call failed, for example because a task uses the volume.

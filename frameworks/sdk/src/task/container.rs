@@ -4,7 +4,8 @@ use super::TaskBuilder;
 use proto_types::container::{Docker, EngineOption, Mount, Network, PortMapping, Protocol};
 
 impl TaskBuilder {
-    /// Runs the task in a Docker container of this image, on the agent's network.
+    /// Runs the task in a Docker container of this image. By default, the container uses the network of the agent's
+    /// machine.
     #[must_use]
     pub fn docker(mut self, image: impl Into<String>) -> Self {
         self.docker_mut().image = image.into();
@@ -33,7 +34,7 @@ impl TaskBuilder {
         self
     }
 
-    /// Sets an option of `docker run` that has no method here, such as `shm-size` to `1g`.
+    /// Sets an option of `docker run` for which this builder has no method. For example, pass `shm-size` and `1g`.
     #[must_use]
     pub fn docker_option(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.docker_mut().options.push(EngineOption { name: name.into(), value: value.into() });

@@ -10,7 +10,8 @@ use proto_types::{ClusterId, FrameworkId, scheduling::NumberedEvent, time::Monot
 use std::{collections::BTreeMap, time::Duration};
 use tokio::sync::mpsc;
 
-/// How often the scheduler may react while no time passes. More reactions count as an endless loop.
+/// How many times the scheduler may react to events while no simulated time passes. More reactions count as an endless
+/// loop.
 const TURNS_MAX: usize = 20_000;
 
 #[derive(Debug)]
@@ -20,9 +21,9 @@ pub(super) struct Driver<S> {
     handlers: Handlers,
     commands: mpsc::Receiver<Command>,
     inputs: Vec<Input>,
-    /// The method of each unanswered call.
+    /// The name of the gRPC method of each unanswered call, by call number.
     methods: BTreeMap<u64, &'static str>,
-    /// What the id file would contain.
+    /// The ids of the framework and the cluster, which a real driver would store in the id file.
     pub(super) identity: Option<(FrameworkId, ClusterId)>,
     pub(super) outcome: Option<Result<(), Error>>,
 }
@@ -111,7 +112,7 @@ impl<S: Scheduler> Driver<S> {
                 Effect::Forget => self.identity = None,
                 Effect::Stop(outcome) => {
                     self.outcome = Some(self.handlers.end(outcome));
-                    // Users of the handle must get errors from now on.
+                    // The driver has stopped, so calls through its `Handle` must fail from now on.
                     self.commands.close();
                     while self.commands.try_recv().is_ok() {}
                     return cluster.forget_scheduler();

@@ -1,4 +1,4 @@
-//! Encodes and decodes the unary methods of `SchedulerService` by their names.
+//! Encodes and decodes the requests and responses of `SchedulerService`'s unary methods, which are selected by name.
 
 use proffer_proto::{
     convert::scheduling::{CallRequest, CallResponse, Request},
@@ -13,7 +13,7 @@ use tonic::Status;
 
 macro_rules! methods {
     ($($method:ident($request:ident) -> $response:ident,)*) => {
-        /// The name of the request's method, and its bytes.
+        /// Returns the name of the request's method, and the encoded request.
         pub(super) fn encode(request: Request) -> (&'static str, Vec<u8>) {
             match request {
                 $(Request::$method(request) => (stringify!($method), request.encode_to_vec()),)*

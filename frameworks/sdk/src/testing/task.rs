@@ -24,7 +24,7 @@ pub struct TaskEnd {
 }
 
 impl TaskEnd {
-    /// The process exits with this code. The task is FINISHED if it is 0, and FAILED otherwise.
+    /// The process exits with this code. The task is FINISHED if the code is 0, and FAILED otherwise.
     #[must_use]
     pub fn exit_code(code: i32) -> Self {
         Self::new(Exit::Code(code))
@@ -42,7 +42,8 @@ impl TaskEnd {
         Self::new(Exit::OutOfMemory("the task exceeded its memory limit".to_owned()))
     }
 
-    /// Sets the task's standard output. The scheduler gets it if the task has [`crate::TaskBuilder::report_output`].
+    /// Sets the task's standard output. The scheduler gets the output if the task was built with
+    /// [`crate::TaskBuilder::report_output`].
     #[must_use]
     pub fn stdout(mut self, bytes: impl Into<Vec<u8>>) -> Self {
         self.output.stdout = bytes.into();
@@ -56,14 +57,15 @@ impl TaskEnd {
         self
     }
 
-    /// Sets the data of the last update, as a custom executor can.
+    /// Sets the `data` field of the task's terminal update, as a custom executor can.
     #[must_use]
     pub fn data(mut self, bytes: impl Into<Vec<u8>>) -> Self {
         self.data = bytes.into();
         self
     }
 
-    /// Completes the task's last update. The agent drops an output that the task has not requested.
+    /// Adds the output and the data to the task's terminal update. The agent drops the output if the task has not
+    /// requested it.
     pub(super) fn add_to(self, status: &mut TaskStatus) {
         status.set_output(&self.output);
         status.data = self.data;

@@ -1,4 +1,4 @@
-//! The steps and observations of a test.
+//! The methods with which a test changes and inspects a simulated cluster.
 
 use super::{
     StartedTask, TaskEnd,
@@ -11,26 +11,28 @@ use proto_types::{AgentId, AgentInfo, ClusterId, ExecutorId, FrameworkId, Resour
 use std::{fmt::Debug, time::Duration};
 use tokio::sync::mpsc;
 
-/// A simulated cluster with one scheduler, and perhaps its standby.
+/// A simulated cluster with one scheduler, and optionally a second scheduler as a standby.
 ///
-/// Methods that take `&mut self` are steps. When a step returns, the scheduler has handled everything that follows
-/// from it. Time stands still unless a step says that it moves. Agents are named by their hostnames, and tasks by
-/// their ids. A task runs until the test ends it, or until it is killed.
+/// Methods that take `&mut self` are called steps. When a step returns, the scheduler has handled all events that
+/// follow from the step. The simulated time stands still, unless a step's documentation says that the step moves the
+/// time. You name agents by their hostnames, and tasks by their ids. A task runs until the test ends the task, or until
+/// the task is killed.
 ///
 /// # Panics
-/// A step panics if it is impossible, for example if its task is not running, or if the scheduler is in an endless loop.
+/// A step panics if it is impossible, for example because it names a task that is not running. A step also panics if
+/// the scheduler is in an endless loop.
 #[derive(Debug)]
 pub struct World<S> {
     cluster: Cluster,
     driver: Option<Driver<S>>,
     standby: Option<Driver<S>>,
     settings: Option<Settings>,
-    /// What the id file would contain.
+    /// The ids of the framework and the cluster, which a real driver would store in the id file.
     identity: Option<(FrameworkId, ClusterId)>,
     starts: u64,
 }
 
-/// The framework's settings, for a restart.
+/// The framework's settings, which are kept so that the test can restart the scheduler.
 #[derive(Debug)]
 struct Settings {
     config: Config,
@@ -52,8 +54,9 @@ impl<S: Scheduler> World<S> {
         Self { cluster: Cluster::default(), driver: None, standby: None, settings: None, identity: None, starts: 0 }
     }
 
-    /// Starts the scheduler with the settings of a [`crate::Builder`] or a [`Framework`], and kills an earlier one.
-    /// The world ignores the masters' addresses, and keeps the framework's id in memory instead of in the id file.
+    /// Starts the scheduler with the settings of a [`crate::Builder`] or a [`Framework`]. If a scheduler is already
+    /// running, that scheduler is killed first. The world ignores the masters' addresses, and keeps the framework's id
+    /// in memory instead of in the id file.
     #[track_caller]
     pub fn start(&mut self, framework: impl TryInto<Framework, Error: Debug>, scheduler: S) {
         let Framework { config, id_store, has_explicit_incarnation, handle, commands, .. } =
@@ -62,8 +65,9 @@ impl<S: Scheduler> World<S> {
         self.start_driver(handle, commands, scheduler);
     }
 
-    /// Ends the scheduler as `kill -9` would, and returns it. Its tasks run until the failover timeout expires. A standby
-    /// takes over, and is the world's scheduler from now on.
+    /// Ends the scheduler as `kill -9` would, and returns the scheduler. The framework's tasks keep running until the
+    /// failover timeout expires. If there is a standby, the standby takes over, and is the world's scheduler from now
+    /// on.
     #[track_caller]
     pub fn kill_scheduler(&mut self) -> S {
         let driver = self.driver.take().expect(NO_SCHEDULER);
@@ -75,8 +79,9 @@ impl<S: Scheduler> World<S> {
         driver.scheduler
     }
 
-    /// Starts a second scheduler with the same settings. With [`crate::Builder::named`], it waits until the first one
-    /// ends or is disconnected. Steps that affect the scheduler or its network still apply to the first one.
+    /// Starts a second scheduler with the same settings. With [`crate::Builder::named`], the second scheduler waits
+    /// until the first scheduler ends or is disconnected. Steps that affect the scheduler or its network still apply to
+    /// the first scheduler.
     #[track_caller]
     pub fn start_standby(&mut self, scheduler: S) {
         assert!(self.driver.is_some(), "{NO_SCHEDULER}");
@@ -85,25 +90,26 @@ impl<S: Scheduler> World<S> {
         self.add_driver(handle, commands, scheduler);
     }
 
-    /// Kills the scheduler if there is one, and starts this one with the same settings. It takes over the framework if
-    /// the settings store the id, for example with [`crate::Builder::id_file`], or name the framework. Otherwise, it
-    /// registers a new one. If a standby has taken over, this one becomes the standby.
+    /// Kills the current scheduler, if there is one, and starts `scheduler` with the same settings. The new scheduler
+    /// takes over the framework if the settings store the framework's id, for example with [`crate::Builder::id_file`],
+    /// or if the framework is named. Otherwise, the new scheduler registers a new framework. If a standby has taken
+    /// over from the killed scheduler, the new scheduler becomes the standby.
     #[track_caller]
     pub fn restart_scheduler(&mut self, scheduler: S) {
         let (handle, commands) = Handle::new();
         self.start_driver(handle, commands, scheduler);
     }
 
-    /// Adds another framework, in the role `competitor`. It fills all free resources with tasks of this size, and
-    /// always demands more. Each task runs for between half of `duration` and all of it, without a time limit.
-    /// Observations such as [`World::running`] omit these tasks.
+    /// Adds a competing framework in the role `competitor`. That framework fills all free resources with tasks of this
+    /// size, and always has further tasks waiting. Each of its tasks runs for between half of `duration` and the whole
+    /// `duration`, but declares no time limit. Methods such as [`World::running`] omit these tasks.
     #[track_caller]
     pub fn add_competitor(&mut self, resources: &str, duration: Duration) {
         let resources = parse_resources(resources);
         self.try_step(|cluster| cluster.add_competitor(&resources, duration));
     }
 
-    /// Moves the time. All timers expire in order, in the scheduler and in the cluster.
+    /// Advances the simulated time by `duration`. The timers of the scheduler and of the cluster expire in order.
     #[track_caller]
     pub fn advance(&mut self, duration: Duration) {
         self.step(|cluster| cluster.advance(duration));
@@ -116,7 +122,8 @@ impl<S: Scheduler> World<S> {
         self.settle();
     }
 
-    /// Lets the scheduler handle what other code has sent through its [`Handle`]. Every step does this too.
+    /// Lets the scheduler handle the commands that other code has sent through the scheduler's [`Handle`]. Every other
+    /// step does this too.
     #[track_caller]
     pub fn settle(&mut self) {
         loop {
@@ -212,31 +219,32 @@ impl<S: Scheduler> World<S> {
         self.try_step(|cluster| cluster.add_agent(info))
     }
 
-    /// Cuts an agent off from the master. Its tasks keep running.
+    /// Cuts an agent off from the master. The agent's tasks keep running.
     #[track_caller]
     pub fn disconnect_agent(&mut self, hostname: &str) {
         self.try_step(|cluster| cluster.disconnect_agent(hostname));
     }
 
-    /// Cuts an agent off, and moves the time until the master reports its tasks as UNREACHABLE. They keep running.
+    /// Cuts an agent off from the master, and advances the time until the master reports the agent's tasks as
+    /// UNREACHABLE. The tasks keep running.
     #[track_caller]
     pub fn lose_agent(&mut self, hostname: &str) {
         self.try_step(|cluster| cluster.lose_agent(hostname));
     }
 
-    /// Lets a disconnected or lost agent return. It reports its tasks as they are now.
+    /// Lets a disconnected or lost agent reconnect. The agent reports the current states of its tasks.
     #[track_caller]
     pub fn reconnect_agent(&mut self, hostname: &str) {
         self.try_step(|cluster| cluster.reconnect_agent(hostname));
     }
 
-    /// Restarts an agent's machine, which ends its tasks. The agent then returns.
+    /// Restarts an agent's machine, which ends the agent's tasks. The agent then reconnects to the master.
     #[track_caller]
     pub fn reboot_agent(&mut self, hostname: &str) {
         self.try_step(|cluster| cluster.reboot_agent(hostname));
     }
 
-    /// Removes an agent's machine for good. Its tasks are GONE_BY_OPERATOR.
+    /// Removes an agent's machine permanently. The agent's tasks become GONE_BY_OPERATOR.
     #[track_caller]
     pub fn remove_agent(&mut self, hostname: &str) {
         self.try_step(|cluster| cluster.remove_agent(hostname));
@@ -270,13 +278,13 @@ impl<S: Scheduler> World<S> {
         self.end_task(task, TaskEnd::exit_code(1));
     }
 
-    /// Ends a task's process. This also works while its agent is disconnected.
+    /// Ends a task's process. This also works while the task's agent is disconnected.
     #[track_caller]
     pub fn end_task(&mut self, task: &str, end: TaskEnd) {
         self.try_step(|cluster| cluster.end_task(task, end));
     }
 
-    /// Sets the result of a task's future health checks. By default, they succeed.
+    /// Sets the result of a task's future health checks. By default, health checks succeed.
     #[track_caller]
     pub fn set_healthy(&mut self, task: &str, is_healthy: bool) {
         self.try_step(|cluster| cluster.set_healthy(task, is_healthy));
@@ -297,8 +305,9 @@ impl<S: Scheduler> World<S> {
 
 /// # The master and the network
 impl<S: Scheduler> World<S> {
-    /// Replaces the leader with a master that only knows the registry. Offers and delayed calls are lost. The connected
-    /// agents return, and the time moves until the scheduler has subscribed again.
+    /// Replaces the leader with a new master that knows only the state that the old leader has stored in the registry.
+    /// Offers and delayed calls are lost. The agents that were connected register with the new master, and the time
+    /// advances until the scheduler has subscribed again.
     #[track_caller]
     pub fn new_leader(&mut self) {
         self.step(Cluster::new_leader);
@@ -329,8 +338,9 @@ impl<S: Scheduler> World<S> {
         self.step(Cluster::reconnect_scheduler);
     }
 
-    /// Keeps the scheduler's calls from reaching the master, until [`World::deliver_calls`] or a broken connection.
-    /// Events still arrive. Use this to let a fault overtake a launch.
+    /// Keeps the scheduler's calls from reaching the master. The calls wait until you call [`World::deliver_calls`],
+    /// and are lost if the connection breaks first. Events still reach the scheduler. Use this to test a fault that
+    /// happens after the scheduler has sent a launch, but before the master gets the launch.
     #[track_caller]
     pub fn delay_calls(&mut self) {
         self.step(Cluster::delay_calls);
@@ -345,14 +355,15 @@ impl<S: Scheduler> World<S> {
 
 /// # Observations
 impl<S: Scheduler> World<S> {
-    /// The scheduler, also after it has stopped by itself.
+    /// Returns the scheduler. This still works after the scheduler has stopped by itself.
     #[must_use]
     #[track_caller]
     pub fn scheduler(&self) -> &S {
         &self.driver.as_ref().expect(NO_SCHEDULER).scheduler
     }
 
-    /// The second scheduler, also after it has taken over from a disconnected one.
+    /// Returns the second scheduler. This still works after the second scheduler has taken over from a disconnected
+    /// first scheduler.
     #[must_use]
     #[track_caller]
     pub fn standby(&self) -> &S {
@@ -372,7 +383,8 @@ impl<S: Scheduler> World<S> {
         self.driver.as_ref().expect(NO_SCHEDULER).handle()
     }
 
-    /// What [`Framework::run`] would have returned, once the scheduler has stopped by itself.
+    /// The result that [`Framework::run`] would have returned. This is `None` until the scheduler has stopped by
+    /// itself.
     #[must_use]
     pub fn outcome(&self) -> Option<&Result<(), Error>> {
         self.driver.as_ref()?.outcome.as_ref()
@@ -384,19 +396,21 @@ impl<S: Scheduler> World<S> {
         self.cluster.now()
     }
 
-    /// The ids of the running tasks, in the order of their starts. This includes tasks on disconnected agents.
+    /// The ids of the running tasks, in the order in which the tasks started. This includes tasks on disconnected
+    /// agents.
     #[must_use]
     pub fn running(&self) -> Vec<String> {
         self.cluster.running().into_iter().map(|number| self.cluster.started()[number].info.id.to_string()).collect()
     }
 
-    /// The ids of all tasks that agents have started, in order. An id appears twice if it was started twice.
+    /// The ids of all tasks that agents have started, in order. An id appears twice if a task with that id was started
+    /// twice.
     #[must_use]
     pub fn started(&self) -> Vec<String> {
         self.cluster.started().iter().map(|task| task.info.id.to_string()).collect()
     }
 
-    /// The latest start of this task.
+    /// Returns the description and the agent of the task that was most recently started with this id.
     #[must_use]
     #[track_caller]
     pub fn task(&self, id: &str) -> &StartedTask {
@@ -412,7 +426,7 @@ impl<S: Scheduler> World<S> {
         self.cluster.outstanding_offers()
     }
 
-    /// All messages of the scheduler that have reached executors, in order.
+    /// All messages from the scheduler that have reached executors, in order.
     #[must_use]
     pub fn executor_messages(&self) -> &[(ExecutorId, Vec<u8>)] {
         self.cluster.executor_messages()

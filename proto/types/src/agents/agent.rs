@@ -3,12 +3,13 @@
 use crate::{Attributes, Resources, time::Wall};
 use std::time::Duration;
 
-/// An agent's description of itself. If it changes, the master accepts the new one at the next registration.
+/// An agent's description of itself. If the description changes, the master accepts the new description when the agent
+/// next registers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AgentInfo {
     /// The machine's name, as users know it.
     pub hostname: String,
-    /// The address of the agent's own HTTP endpoint. The master does not need to reach it to control the agent.
+    /// The address of the agent's own HTTP endpoint. The master can control the agent without reaching this address.
     pub address: String,
     /// The agent's total resources, whether they are in use or not.
     pub resources: Resources,
@@ -24,18 +25,18 @@ pub struct AgentInfo {
     pub isolation: String,
 }
 
-/// The state that operators give an agent. It decides whether the agent's resources are offered, and whether its tasks
-/// may stay.
+/// The state that operators give an agent. The state decides whether the master offers the agent's resources, and
+/// whether the agent's tasks may keep running.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum AdminState {
     /// The master offers the agent's resources.
     #[default]
     Active,
-    /// The master makes no offers for the agent, but its tasks keep running.
+    /// The master does not offer the agent's resources, but the agent's tasks keep running.
     Deactivated,
-    /// The master makes no offers for the agent, and its tasks are being stopped.
+    /// The master does not offer the agent's resources, and the agent's tasks are being stopped.
     Draining(Drain),
-    /// The master makes no offers for the agent, and it has no tasks left.
+    /// The master does not offer the agent's resources, and the agent has no tasks left.
     Drained(Drain),
 }
 
@@ -68,28 +69,29 @@ impl AdminState {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Drain {
-    /// The limit on each task's drain time and grace period together. Without a limit, the task's kill policy applies.
+    /// The longest time that stopping one task may take. It caps the sum of the two times in the task's kill policy,
+    /// the drain time and the grace period. With `None`, the kill policy applies unchanged.
     pub max_grace: Option<Duration>,
     /// When the remaining tasks get SIGKILL, if the drain has a deadline.
     pub deadline: Option<Wall>,
-    /// Whether the master marks the agent as gone once it is drained.
+    /// Whether the master marks the agent as GONE once the agent is drained.
     pub mark_gone: bool,
     /// Whether planned maintenance has started the drain. The drain then ends with the maintenance.
     pub maintenance: bool,
-    /// Whether running jobs may finish.
+    /// Whether running batch jobs may finish, instead of being killed when the drain starts.
     pub let_jobs_finish: bool,
 }
 
-/// A period in which an agent is planned to be unavailable. Operators plan by the time of day, so it uses the wall
-/// clock.
+/// A period in which an agent is planned to be unavailable. The times are wall-clock times, because operators plan by
+/// the time of day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Unavailability {
     /// The start of the period.
     pub start: Wall,
-    /// The end of the period. Without an end, it lasts until an operator ends it.
+    /// The end of the period. With `None`, the period lasts until an operator ends it.
     pub end: Option<Wall>,
 }
 
-// This alias keeps the name of 0.2 working.
+// This alias lets code that uses the name from release 0.2 still compile.
 #[doc(hidden)]
 pub use AdminState as Duty;

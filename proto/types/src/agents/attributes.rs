@@ -3,11 +3,12 @@
 use crate::resources::{Ranges, Scalar};
 use std::fmt;
 
-/// The attribute with the version of the Docker engine that answered when the agent started. An agent without this
-/// attribute may still have an engine, because the engine may have started later, and agents of 0.2 never set it.
+/// The name of the attribute that holds the version of the agent's Docker engine. The agent sets the attribute if the
+/// engine answers when the agent starts. An agent without the attribute may still have an engine, because the engine
+/// may have started later, and because agents of release 0.2 never set the attribute.
 pub const DOCKER_ENGINE: &str = "docker-engine";
 
-/// The attribute with the address of the name server that an agent gives its tasks.
+/// The name of the attribute that holds the address of the DNS server that an agent's tasks use.
 pub const RESOLVER: &str = "proffer-resolver";
 
 /// The value of an attribute.

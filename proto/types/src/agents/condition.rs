@@ -1,4 +1,4 @@
-//! Conditions of an agent: faults of its machine that keep work away from it, and warnings.
+//! Conditions of an agent. A condition is either a fault of the machine that keeps tasks off the agent, or a warning.
 
 use crate::{
     TaskInfo, TaskStatus,
@@ -9,16 +9,17 @@ use crate::{
     weight::shortened,
 };
 
-/// The SDK exports [`TaskStatus`], which cannot gain a field. This label exists only in memory, and is never sent.
+/// The label in which a [`TaskStatus`] stores its machine fault. A new field is not possible, because the SDK exports
+/// the struct. The label exists only in memory, and is never sent.
 const LABEL: &str = "proffer.machine_fault";
 
 /// Something that is wrong with an agent's machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AgentCondition {
-    /// The kind of fault. It also decides which tasks are affected.
+    /// The kind of fault. The kind also decides which tasks are affected.
     pub kind: ConditionKind,
-    /// The affected user, image or volume. It is empty for other kinds.
+    /// The affected user, image or volume. This is empty if the kind of fault concerns none of these.
     pub subject: String,
     /// The cause, in whole sentences.
     pub message: String,
@@ -38,13 +39,14 @@ pub enum ConditionKind {
     CannotLaunch,
     /// The Docker engine does not answer.
     NoEngine,
-    /// The Docker engine has a setting with which it cannot run the containers of tasks.
+    /// The Docker engine has a setting that prevents it from running the containers of tasks.
     UnsuitableEngine,
-    /// The engine's disk has no bytes or no inodes left.
+    /// The Docker engine's disk has no bytes or no inodes left.
     EngineDiskFull,
-    /// The engine had no room for one image.
+    /// The Docker engine had too little disk space for one particular image.
     NoRoomForImage,
-    /// The engine had no room for one image even after the agent had removed others.
+    /// The Docker engine had too little disk space for one particular image, even after the agent had removed other
+    /// images.
     ImageTooLarge,
     /// The machine cannot look up a Unix user that other agents know.
     UnknownUser,
@@ -56,7 +58,7 @@ pub enum ConditionKind {
     HasCopy,
 }
 
-/// The work that a kind of condition keeps away.
+/// The tasks that an agent does not take while it has a certain kind of condition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Scope {
     Everything,
@@ -120,7 +122,7 @@ impl ConditionKind {
         self.properties().2
     }
 
-    /// Whether the agent takes no work at all.
+    /// Whether an agent with this kind of condition takes no new tasks at all.
     #[must_use]
     pub const fn stops_all_work(self) -> bool {
         matches!(self.properties().1, Scope::Everything)
@@ -137,7 +139,7 @@ impl AgentCondition {
     /// The maximum number of conditions of one agent.
     pub const COUNT_MAX: usize = 32;
 
-    /// Longer messages are shortened, because each offer of the agent carries them.
+    /// Longer messages are shortened, because every offer of the agent's resources carries the messages.
     const MESSAGE_BYTES_MAX: usize = 1024;
 
     /// The maximum length of a subject, in bytes.
@@ -154,7 +156,7 @@ impl AgentCondition {
         Self { kind, subject, message }
     }
 
-    /// Describes a condition that this error of a launch has revealed.
+    /// Creates the condition for a fault that made a launch fail with `error`.
     #[doc(hidden)]
     #[must_use]
     pub fn of_launch(kind: ConditionKind, subject: &str, error: &str) -> Self {
@@ -195,7 +197,8 @@ impl AgentCondition {
         }
     }
 
-    /// The entry for `proffer status`. `argument` names the agent in a command.
+    /// Returns the problem that `proffer status` shows for this condition. `argument` is the agent's name as it appears
+    /// in the suggested command.
     #[doc(hidden)]
     #[must_use]
     pub fn problem(&self, agent: Subject, argument: &str, since: Wall, has_tasks: bool) -> Problem {
@@ -206,7 +209,8 @@ impl AgentCondition {
             ConditionKind::VolumeOverSize => format!("proffer volume list --agent {argument}"),
             _ => format!("proffer why {argument}"),
         };
-        // These faults also harm running tasks, whereas `CannotLaunch` only affects new ones.
+        // Faults that stop all new work also harm running tasks. The exception is `CannotLaunch`, which only affects
+        // new tasks.
         let is_critical = has_tasks && self.kind.stops_all_work() && self.kind != ConditionKind::CannotLaunch;
         Problem {
             kind: if self.kind == ConditionKind::DiskFull {
@@ -230,7 +234,7 @@ pub fn has(conditions: &[AgentCondition], kind: ConditionKind) -> bool {
     conditions.iter().any(|condition| condition.kind == kind)
 }
 
-/// The first of these conditions that keeps all work away.
+/// Returns the first condition in the list that keeps all new tasks off the agent.
 #[must_use]
 pub fn stopping_all_work(conditions: &[AgentCondition]) -> Option<&AgentCondition> {
     conditions.iter().find(|condition| condition.kind.stops_all_work())
@@ -245,7 +249,8 @@ impl TaskInfo {
 }
 
 impl TaskStatus {
-    /// Why the task's machine could not start it. The task is DROPPED, so launch it again: it will go elsewhere.
+    /// The fault of the agent's machine that kept the task from starting, if any. Such a task is DROPPED. Launch the
+    /// task again, and it will go to another agent.
     #[must_use]
     pub fn machine_fault(&self) -> Option<AgentCondition> {
         let mut lines = self.labels.get(LABEL)?.split('\n');

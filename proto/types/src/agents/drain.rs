@@ -6,15 +6,15 @@ use crate::{
 };
 use std::sync::Arc;
 
-/// What happens to a framework's tasks when their agent drains. At the drain's deadline, the master kills the remaining
-/// tasks under every policy.
+/// What happens to a framework's tasks when their agent drains. Whatever the policy is, the master kills the tasks that
+/// are still running at the drain's deadline.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum DrainPolicy {
     /// The master kills the tasks when the drain starts. The scheduler gets no [`AgentNotices`].
     #[default]
     StopTasks,
-    /// The scheduler moves the tasks itself. They keep running while it is disconnected.
+    /// The scheduler moves the tasks itself. The tasks keep running while the scheduler is disconnected.
     MoveTasks,
     /// The tasks are jobs that end by themselves. The master kills them when the drain starts, unless the drain lets
     /// jobs finish.
@@ -33,7 +33,8 @@ impl DrainPolicy {
     }
 }
 
-/// An agent's current drain and maintenance. A notice replaces earlier ones about the same agent.
+/// Tells a scheduler about an agent's current drain and maintenance. A notice replaces earlier notices about the same
+/// agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AgentNotice {
@@ -66,7 +67,8 @@ impl AgentNotice {
 pub struct AgentNotices {
     /// The current state of each agent that has changed.
     pub notices: Vec<AgentNotice>,
-    /// Whether to forget all earlier notices. Every new session starts with a snapshot.
+    /// Whether the list is complete, so that the scheduler must forget all earlier notices. Every new session starts
+    /// with such a list.
     pub snapshot: bool,
 }
 

@@ -3,7 +3,7 @@
 use crate::{ResourceName, Resources, Scalar};
 use std::{fmt, sync::Arc};
 
-/// The longest name, in bytes. NVIDIA's are up to 48 bytes long.
+/// The maximum length of a GPU's name, in bytes. NVIDIA's names are up to 48 bytes long.
 const BYTES_MAX: usize = 128;
 
 /// The name of a GPU or of a MIG instance, as NVIDIA's tools know it. It is an index, or a UUID such as `GPU-5f1a…` or
@@ -21,7 +21,7 @@ impl GpuDevice {
     pub const CUDA_VARIABLE: &str = "CUDA_VISIBLE_DEVICES";
     /// The variable that tells ROCm programs which GPUs they have.
     pub const ROCM_VARIABLE: &str = "ROCR_VISIBLE_DEVICES";
-    /// The variable for NVIDIA's container runtime and programs that start containers.
+    /// The variable that tells NVIDIA's container runtime, and programs that start containers, which GPUs to use.
     pub const RUNTIME_VARIABLE: &str = "NVIDIA_VISIBLE_DEVICES";
     /// The variable that lists a process's GPUs by their machine-wide indexes.
     pub const INDEXES_VARIABLE: &str = "PROFFER_GPU_INDEXES";

@@ -1,9 +1,11 @@
-//! Finds a host in a list such as `n[1-500]`. Every placement does this, so the list is never expanded.
+//! Checks whether a list such as `n[1-500]` contains a host. This check runs for every placement, so it works without
+//! expanding the list into single names.
 
 /// The host list that means every agent.
 pub const ALL_AGENTS: &str = "ALL";
 
-/// Whether a host list, which may be `ALL`, has this host. Letter case does not matter, and names may lack the domain.
+/// Whether a host list contains this host. The list `ALL` contains every host. Letter case does not matter, and the
+/// names in the list may lack the domain.
 #[must_use]
 pub fn lists_host(list: &str, hostname: &str) -> bool {
     let short = hostname.split_once('.').filter(|_| hostname.parse::<std::net::Ipv4Addr>().is_err());
@@ -36,7 +38,7 @@ fn matches(entry: &str, name: &str) -> bool {
             .any(|end| ranges.split(',').any(|range| is_in_range(range, &rest[..end])) && matches(after, &rest[end..]))
 }
 
-/// Whether a range such as `08-12` has this number, with the same leading zeros.
+/// Whether a range such as `08-12` contains the number `digits`. The number must be padded with zeros like the range.
 fn is_in_range(range: &str, digits: &str) -> bool {
     let (first, last) = range.split_once('-').unwrap_or((range, range));
     let is_padded = digits.len() == first.len() || (digits.len() > first.len() && !digits.starts_with('0'));

@@ -1,4 +1,5 @@
-//! Decides which agents belong to a partition. The batch framework and the master must agree on that.
+//! Decides which agents belong to a partition, which is a named set of agents for batch jobs. The batch framework and
+//! the master share this code, because they must get the same result.
 
 use crate::{
     AgentInfo,
@@ -8,11 +9,11 @@ use crate::{
 };
 use std::borrow::Cow;
 
-/// The attribute by which an agent names its partitions, with commas between them.
+/// The name of the attribute in which an agent lists its partitions, separated by commas.
 pub const PARTITION_ATTRIBUTE: &str = "partition";
 
-/// Whether an agent belongs to a partition. If the partition lists no hosts and no constraints, the agent's attribute
-/// `partition` must name it.
+/// Whether an agent belongs to the partition `name`. If the partition lists no hosts and no constraints, the agent is
+/// only a member if the agent's attribute `partition` contains `name`.
 #[must_use]
 pub fn has_agent(
     name: &str,
@@ -35,12 +36,12 @@ pub fn lists(agent: &AgentInfo) -> impl Iterator<Item = Cow<'_, str>> {
     })
 }
 
-/// The partition names in one value of that attribute.
+/// Splits one value of the attribute `partition` into partition names.
 pub fn items(list: &str) -> impl Iterator<Item = &str> {
     list.split([',', '{', '}']).map(str::trim).filter(|name| !name.is_empty())
 }
 
-/// Whether the agent meets one of the alternatives. A hostname may lack its domain.
+/// Whether the agent meets at least one of these constraints. A hostname in a constraint may lack its domain.
 #[must_use]
 pub fn meets_any(agent: &AgentInfo, alternatives: &[Constraint]) -> bool {
     alternatives.iter().any(|alternative| match (&alternative.selector, &alternative.predicate) {
@@ -50,7 +51,7 @@ pub fn meets_any(agent: &AgentInfo, alternatives: &[Constraint]) -> bool {
     })
 }
 
-/// Reads a constraint of jobs and partitions, such as `rack=r1|ssd`.
+/// Parses the constraint of a job or a partition, such as `rack=r1|ssd`, into its alternatives.
 ///
 /// # Errors
 /// Returns the part of the text that is not valid.

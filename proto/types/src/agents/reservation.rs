@@ -1,4 +1,5 @@
-//! Resources of one agent that are set aside for a role at run time, with persistent volumes on its disk.
+//! Dynamic reservations. Each reservation sets resources of one agent aside for a role, and may include persistent
+//! volumes.
 
 use crate::{
     ReservationId, Resource, ResourceName, Resources, Role, Scalar, VolumeId,
@@ -12,11 +13,11 @@ use std::collections::BTreeMap;
 pub struct ReservationInfo {
     /// The reservation's id, unique on its agent.
     pub id: ReservationId,
-    /// The role that may use the resources. The roles below it may use them too.
+    /// The role that may use the resources. Its subroles may use the resources too.
     pub role: Role,
     /// The reserved resources, not counting the volumes.
     pub resources: Resources,
-    /// Directories that outlive their tasks, with their sizes in MiB of disk.
+    /// The reservation's persistent volumes, with the size of each in MiB. A volume is a directory that outlives tasks.
     pub volumes: BTreeMap<VolumeId, Scalar>,
 }
 
@@ -33,8 +34,9 @@ impl ReservationInfo {
         self.volumes().chain(self.plain()).collect()
     }
 
-    /// Returns an agent's resources `all` after these reservations are made, in their order. If too little is left, a
-    /// reservation gets the rest, because the agent may have shrunk since it was made.
+    /// Applies the reservations in order to `all`, an agent's total resources, and returns the result. If a reservation
+    /// needs more than is left, it gets only what is left. That can happen because the agent may have fewer resources
+    /// now than when the reservation was made.
     pub fn apply<'a>(all: &Resources, reservations: impl IntoIterator<Item = &'a Self>) -> Resources {
         let mut plain = all.clone();
         let mut made = Vec::new();

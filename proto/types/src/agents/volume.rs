@@ -1,36 +1,38 @@
-//! The description of a persistent volume, which outlives its reservation.
+//! The description of a persistent volume. The description still exists after the volume's reservation is removed.
 
 use crate::{
     Principal, ReservationId, ReservationInfo, Resources, Role, Scalar, TaskInfo, VolumeId, resources::Value,
     task::DirectorySource,
 };
 
-/// Longer paths and ids of apps are left out, so that descriptions stay small.
+/// A description omits a path or an app id that has more bytes than this, so that descriptions stay small.
 const TEXT_BYTES_MAX: usize = 1024;
 
-/// A persistent volume. Agents before 0.4 stored only its id.
+/// A persistent volume. Agents older than release 0.4 stored only the id, so the other fields may be unset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VolumeInfo {
     /// The volume's id, unique on its agent.
     pub id: VolumeId,
     /// The volume's current or last reservation.
     pub reservation: Option<ReservationId>,
-    /// The role of that reservation.
+    /// The role of the volume's current or last reservation.
     pub role: Option<Role>,
     /// The volume's size in MiB.
     pub size: Option<Scalar>,
     /// The app of the last task that used the volume. Only agents know this.
     pub app: Option<String>,
-    /// The path at which that task mounted the volume, or the volume's name in a pod.
+    /// The path at which the volume's last task mounted it. For a pod, this is the volume's name within the pod.
     pub path: Option<String>,
-    /// The note that the scheduler attached to that task.
+    /// The note that the scheduler attached to the last task that used the volume.
     pub note: Option<String>,
-    /// The owner of the volume's last reservation. It is used once the registry no longer has that reservation.
+    /// The owner of the volume's last reservation. This field takes effect once the master's registry no longer has the
+    /// reservation.
     pub owner: Option<Principal>,
-    /// The framework of the volume's last reservation. It is used once the registry no longer has that reservation.
+    /// The framework that made the volume's last reservation. This field takes effect once the master's registry no
+    /// longer has the reservation.
     pub framework: Option<crate::FrameworkId>,
-    /// The other resources that the last task used from the same reservation, as unreserved resources. Only agents know
-    /// this.
+    /// The resources other than volumes that the volume's last task used from the same reservation. They are listed as
+    /// unreserved resources. Only agents know these resources.
     pub resources: Resources,
 }
 
@@ -38,7 +40,7 @@ impl VolumeInfo {
     /// The maximum length of a note, in bytes.
     pub const NOTE_BYTES_MAX: usize = TEXT_BYTES_MAX;
 
-    /// A volume of which only the id is known.
+    /// Creates a description that has only the volume's id.
     #[must_use]
     pub fn new(id: VolumeId) -> Self {
         Self {
@@ -102,8 +104,9 @@ impl VolumeInfo {
     }
 }
 
-/// The path to store with a volume. Apps and pods must state it, because a pod knows its volumes by name rather than by
-/// mount path. For other tasks, the mount path is the default.
+/// Returns the path to store in a volume's description. The task of an app or a pod must state the path in its options,
+/// because a pod identifies its volumes by name rather than by mount path. For other tasks, the default is the path at
+/// which the task mounts the volume.
 fn path_of<'a>(task: &'a TaskInfo, id: &VolumeId) -> Option<&'a String> {
     let mut directories = task.command.directories.iter().filter(|_| task.options.app_id.is_none());
     let mounted = directories.find(|directory| matches!(&directory.source, DirectorySource::Volume(own) if own == id));

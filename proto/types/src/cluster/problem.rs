@@ -1,5 +1,5 @@
-//! Something that needs an operator's attention now. The cores compute problems. `proffer status`, the console and the
-//! alerts show them.
+//! Problems, which are states of the cluster that need an operator's attention now. The core logic of the servers
+//! computes the problems. `proffer status`, the console and the alerts show them.
 
 use crate::{subject::Subject, time::Wall};
 
@@ -22,13 +22,13 @@ pub enum ProblemKind {
     ClockDifference,
     /// A certificate expires soon.
     CertificateExpiring,
-    /// A setting leaves the cluster open.
+    /// A setting leaves the cluster open to unauthorized access.
     Security,
     /// The registry or the history cannot be written or reached.
     Storage,
     /// A backup was restored, and an operator has to look at the result.
     Restored,
-    /// A server or a framework's scheduler is away.
+    /// A server or a framework's scheduler is down or disconnected.
     ServerDown,
     /// Tasks take too long to start or to stop.
     TaskStuck,
@@ -46,32 +46,33 @@ pub enum ProblemKind {
     JobCannotStart,
     /// HAProxy's configuration or the DNS records are wrong or outdated.
     Traffic,
-    /// The Docker front cannot use an agent's engine.
+    /// The server that provides the Docker API for the cluster cannot use an agent's Docker engine.
     DockerEngine,
-    /// A container finds no room, or runs without a task.
+    /// A container is waiting for free resources, or is running without a task.
     ContainerWaiting,
-    /// A service or a role with a guarantee waits for room that other frameworks hold.
+    /// A service, or a role with a guarantee, waits for resources that other frameworks hold.
     RoomHeld,
-    /// Newer work keeps overtaking waiting work, or room that is kept for waiting work has long been idle.
+    /// Newer work keeps overtaking waiting work, or resources that the master holds back for waiting work have been
+    /// idle for a long time.
     LongWait,
-    /// Nothing answers on a machine that had several parts of the cluster.
+    /// A machine that ran several parts of the cluster no longer answers at all.
     MachineDown,
     /// Most requests for an app fail.
     RequestsFailing,
     /// A run-once app has used up its attempts.
     RunFailed,
-    /// An app's current definition was not rolled out, and no deployment is left for it.
+    /// An app's current definition was not rolled out, and no deployment is rolling it out any more.
     ReleaseFailed,
-    /// An app's load needs more than its maximum of instances.
+    /// An app needs more instances for its load than its autoscaling maximum allows.
     AutoscaleLimit,
-    /// A load balancer or DNS server cannot reach an app's instances, or Marathon. The API shows this kind under the
-    /// same name as [`Self::Traffic`].
+    /// A load balancer or DNS server cannot reach an app's instances, or cannot reach Marathon. The API shows this kind
+    /// under the same name as [`Self::Traffic`].
     TrafficSymptom,
     /// A persistent volume needs an operator's decision.
     Volume,
 }
 
-/// How urgent a [`Problem`] is. The worse one sorts first.
+/// How urgent a [`Problem`] is. The more urgent severity sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Severity {
     /// Work is failing now.
@@ -89,18 +90,19 @@ pub struct Problem {
     pub severity: Severity,
     /// When the problem began.
     pub since: Wall,
-    /// The affected objects, the main one first. An unreachable agent among them counts as the problem's cause.
+    /// The affected objects, the main object first. If the list includes an unreachable agent, that agent counts as the
+    /// cause of the problem.
     pub subjects: Vec<Subject>,
     /// One short line without a full stop, such as `/shop/web keeps failing`. It contains the main object's name.
     pub title: String,
-    /// The reason with numbers, in whole sentences.
+    /// An explanation of the problem in whole sentences, including the relevant numbers.
     pub reason: String,
-    /// The command that fixes it or, if none can, the command that shows more.
+    /// The command that fixes the problem. If no command can fix it, this is a command that shows more details.
     pub remedy: String,
 }
 
 impl ProblemKind {
-    /// Every kind that has a name of its own.
+    /// Every kind except `TrafficSymptom`, which shares its name with `Traffic`.
     pub const ALL: [Self; 30] = [
         Self::AgentUnreachable,
         Self::DiskFull,

@@ -25,13 +25,13 @@ pub struct RegistryChange {
 /// One entry of the registry's log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fact {
-    /// This registry replaced one that was lost. The master learns the lost state from the agents and frameworks that
-    /// reconnect.
+    /// This registry replaces a registry that was lost. The master learns the lost state from the agents and frameworks
+    /// that reconnect.
     ClusterAdopted {
-        /// The lost registry issued the ids of this epoch and of all earlier ones.
+        /// Ids from this epoch and from all earlier epochs were issued under the lost registry.
         above: Epoch,
     },
-    /// An agent was admitted, or came back with another description.
+    /// An agent was admitted, or registered again with a changed description.
     AgentAdmitted {
         /// The agent's id.
         agent: AgentId,
@@ -45,19 +45,19 @@ pub enum Fact {
         /// When the agent became unreachable.
         since: Wall,
     },
-    /// An agent came back.
+    /// An unreachable agent has reconnected.
     AgentMarkedReachable {
         /// The agent's id.
         agent: AgentId,
     },
-    /// An operator marked an agent as gone.
+    /// An operator marked an agent as GONE.
     AgentMarkedGone {
         /// The agent's id.
         agent: AgentId,
-        /// When the agent was marked as gone.
+        /// When the agent was marked as GONE.
         since: Wall,
     },
-    /// The record of a gone agent was removed. Its id stays invalid.
+    /// The master removed its record of an agent that was marked as GONE. The agent's id stays invalid.
     AgentForgotten {
         /// The agent's id.
         agent: AgentId,
@@ -96,8 +96,8 @@ pub enum Fact {
         /// The agent's id.
         agent: AgentId,
     },
-    /// Resources of an agent were reserved for a role. This replaces a reservation with the same id, and the volumes
-    /// that the new one omits must be wiped.
+    /// Resources of an agent were reserved for a role. If the agent already has a reservation with the same id, the new
+    /// reservation replaces it. Volumes that only the old reservation had must then be wiped.
     AgentReserved {
         /// The agent's id.
         agent: AgentId,
@@ -105,11 +105,11 @@ pub enum Fact {
         reservation: Arc<ReservationInfo>,
         /// Whether a scheduler rather than an operator made the reservation. `None` means that this is unknown.
         by_scheduler: Option<bool>,
-        /// The framework that made the reservation. It is `None` if an operator made it, or if the framework is
-        /// unknown.
+        /// The framework that made the reservation. This is `None` if an operator made the reservation, or if the
+        /// framework is unknown.
         framework: Option<FrameworkId>,
     },
-    /// A reservation was removed, so every role may use its resources again. Its volumes must be wiped.
+    /// A reservation was removed, so every role may use the resources again. The reservation's volumes must be wiped.
     AgentUnreserved {
         /// The agent's id.
         agent: AgentId,
@@ -130,28 +130,31 @@ pub enum Fact {
         /// The ids of the wiped volumes.
         volumes: Vec<VolumeId>,
     },
-    /// A framework was registered, changed, or taken over by a higher incarnation.
+    /// A framework was registered, its description changed, or a scheduler with a higher incarnation number took it
+    /// over.
     FrameworkRegistered {
         /// The framework's description, including its id.
         info: Arc<FrameworkInfo>,
-        /// The incarnation of the framework's current scheduler.
+        /// The incarnation number of the framework's current scheduler. A scheduler with a higher number may take over.
         incarnation: u64,
         /// When the framework was first registered.
         registered: Wall,
         /// What happens to the framework's tasks when their agent drains.
         drain_policy: DrainPolicy,
-        /// The framework's demands that reserve agents for a period. A new leader needs them before the scheduler
-        /// returns.
+        /// The framework's demands that reserve whole agents for a period of time. These demands are stored because a
+        /// newly elected master must honour them even before the scheduler reconnects.
         periods: Vec<Demand>,
     },
-    /// A framework got a lasting name, or its active scheduler changed.
+    /// A framework got a permanent name by which its schedulers find it, or another scheduler became the active
+    /// scheduler.
     FrameworkNamed {
         /// The framework's id.
         framework: FrameworkId,
-        /// The active scheduler. Only this one may reconnect without reading the stored state again.
+        /// The active scheduler. Only this scheduler may reconnect without reading the framework's stored state again.
         scheduler: Option<SchedulerId>,
     },
-    /// The stored state of a named framework has changed. A large write has several of these in one batch.
+    /// A named framework has changed the key-value state that the master stores for it. A large write is split into
+    /// several of these facts, which are stored in one batch.
     StateWritten {
         /// The framework's id.
         framework: FrameworkId,
@@ -160,19 +163,20 @@ pub enum Fact {
         /// The new values.
         changes: Changes,
     },
-    /// A framework was handed over to the principal of this change. No earlier owner may take it back.
+    /// A framework got a new owner, which is the principal of this `RegistryChange`. No earlier owner may take the
+    /// framework back.
     FrameworkHandedOver {
         /// The framework's id.
         framework: FrameworkId,
     },
-    /// A framework's scheduler is away.
+    /// A framework's scheduler has disconnected.
     FrameworkDisconnected {
         /// The framework's id.
         framework: FrameworkId,
-        /// The rest of the failover timeout. It only runs down while the cluster has a leader.
+        /// The time that is left of the failover timeout. The timeout only counts down while the cluster has a leader.
         remaining: Duration,
     },
-    /// A framework's scheduler is back.
+    /// A framework's scheduler has reconnected.
     FrameworkConnected {
         /// The framework's id.
         framework: FrameworkId,
@@ -188,12 +192,12 @@ pub enum Fact {
         role: Role,
         /// The role's weight, in thousandths.
         weight_milli: u64,
-        /// The role's limit. An empty one means unlimited.
+        /// The role's limit. An empty limit means that the role is unlimited.
         limit: Limits,
         /// The role's guarantee, which may be empty.
         guarantee: Quantities,
-        /// The time between the warning and the kill when another role's guarantee needs the room of this role's tasks.
-        /// If it is `None`, these tasks are never reclaimed.
+        /// The master may kill this role's tasks when another role's guarantee needs their resources. This is the time
+        /// between the master's warning and the kill. With `None`, the master never kills the tasks for that reason.
         reclaimable: Option<Duration>,
     },
     /// A server other than an agent is new, has changed, or was removed.
@@ -202,7 +206,7 @@ pub enum Fact {
     AccessChanged {
         /// The record's key.
         key: String,
-        /// The encrypted record, or `None` if it was removed.
+        /// The encrypted record, or `None` if the record was removed.
         sealed: Option<Arc<[u8]>>,
     },
 }

@@ -5,7 +5,7 @@ use std::fmt;
 /// The version of this program.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// All versions with the same first two numbers.
+/// A release, such as 0.2. It covers all versions that have the same first two numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Release {
     major: u32,
@@ -20,8 +20,8 @@ impl Release {
         Some(Self { major: numbers.next()?.ok()?, minor: numbers.next()?.ok()? })
     }
 
-    /// Whether another release lies between the two. The numbers don't show which release precedes `N.0`, so all
-    /// releases of the previous major version count as its neighbours.
+    /// Whether another release lies between `self` and `other`. Version numbers don't show which release came just
+    /// before `N.0`, so every release of the previous major version counts as adjacent to `N.0`.
     fn is_far_from(self, other: Self) -> bool {
         let older = self.min(other);
         let newer = self.max(other);
@@ -45,7 +45,7 @@ pub fn are_far_apart(version: &str, other: &str) -> bool {
     Release::of(version).zip(Release::of(other)).is_some_and(|(version, other)| version.is_far_from(other))
 }
 
-/// A newer release wrote the stored state, and this one cannot read it.
+/// The error for stored state that this program cannot read because a newer release wrote it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "it was written by the newer version {writer}, and this version, {VERSION}, cannot read it. Its content is \
@@ -56,8 +56,9 @@ pub struct Newer {
 }
 
 impl Newer {
-    /// Returns the error for unreadable state that version `writer` has stored, if that release is newer than this
-    /// program's. The version alone never prevents reading, because the format in the state's header decides.
+    /// Explains why stored state could not be read. `writer` is the version that wrote the state. Returns the error if
+    /// `writer` belongs to a newer release than this program, and `None` otherwise. A newer writer alone does not make
+    /// state unreadable. Only the format number in the state's header decides whether the state can be read.
     #[must_use]
     pub fn of(writer: &str) -> Option<Self> {
         (Release::of(writer)? > Release::of(VERSION)?).then(|| Self { writer: writer.to_owned() })

@@ -2,10 +2,10 @@
 
 use crate::{FrameworkId, time::Wall};
 
-/// The roles whose instances run a framework. They are also the frameworks' default names.
+/// The server roles (subcommands) that run a framework. Each is also the default name of its framework.
 pub const FRAMEWORK_ROLES: [&str; 3] = ["marathon", "batch", "docker"];
 
-/// The role of `proffer login-node`.
+/// The server role of a login node, which is the subcommand in `proffer login-node`.
 pub const LOGIN_NODE_ROLE: &str = "login-node";
 
 /// Identifies a server.
@@ -15,14 +15,14 @@ pub struct ServerKey {
     pub role: String,
     /// The server's address, as `host:port`.
     pub address: String,
-    /// The principal that announces the server.
+    /// The principal with which the server announces itself to the master.
     pub principal: String,
-    /// The IP address from which the server announces itself. It tells apart servers on different machines that have
-    /// the same loopback address.
+    /// The IP address from which the server announces itself. This tells apart servers on different machines whose
+    /// `address` is the same loopback address.
     pub machine: String,
 }
 
-/// The stored state of a server. It lets the next leader notice when the server is missing.
+/// What the master stores about a server, so that a newly elected master notices if the server is missing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServerState {
     /// The id that the server keeps across restarts, or empty if it has none.
@@ -33,7 +33,7 @@ pub struct ServerState {
     pub version: String,
     /// The framework that the server runs, or ran last.
     pub framework: Option<FrameworkId>,
-    /// Whether another instance leads.
+    /// Whether the server is on standby, because another instance is the leader.
     pub is_standby: bool,
     /// When the server stopped reporting, or `None` while it reports.
     pub silent_since: Option<Wall>,

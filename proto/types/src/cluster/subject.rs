@@ -1,4 +1,4 @@
-//! Names one object of the cluster in problems, the history and usage.
+//! A reference to one object of the cluster. Problems, the history and usage reports use such references.
 
 use crate::{AgentId, FrameworkId, TaskKey, TaskOptions};
 
@@ -67,7 +67,7 @@ impl SubjectKind {
         }
     }
 
-    /// The kind of this name, in any letter case.
+    /// Returns the kind that has this name. Letter case does not matter.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(name))
@@ -75,7 +75,7 @@ impl SubjectKind {
 }
 
 impl Subject {
-    /// An object without a framework and a name.
+    /// Creates a subject that has only a kind and an id.
     #[must_use]
     pub fn new(kind: SubjectKind, id: impl ToString) -> Self {
         Self { kind, id: id.to_string(), framework: None, name: String::new() }

@@ -36,7 +36,7 @@ pub enum Predicate {
     NotEquals(String),
 }
 
-/// One condition on an agent.
+/// One requirement that an agent must meet.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Constraint {
     /// The property to test.
@@ -50,7 +50,8 @@ pub struct Constraint {
 pub struct OfferConstraints {
     /// An agent must meet all constraints of one of these groups. If there are no groups, every agent qualifies.
     pub groups: Vec<Vec<Constraint>>,
-    /// The amounts that must be free on one agent at the same time. If this is empty, the master's minimum applies.
+    /// The amounts that must be free on one agent at the same time for the framework to get an offer. If this is empty,
+    /// the master's own minimum offer size applies.
     pub minimum: Quantities,
 }
 
@@ -88,7 +89,7 @@ impl Predicate {
 }
 
 impl OfferConstraints {
-    /// Whether the agent meets the constraints. Its free resources are not considered.
+    /// Whether the agent meets the constraints. The agent's free resources are not considered.
     #[must_use]
     pub fn admits_agent(&self, agent: &AgentInfo) -> bool {
         self.groups.is_empty() || self.groups.iter().any(|group| group.iter().all(|c| c.admits(agent)))

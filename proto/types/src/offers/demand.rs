@@ -1,4 +1,5 @@
-//! Demands: what a scheduler waits for. The master keeps freed room for them, and may ask others to give room back.
+//! Demands. With a demand, a scheduler tells the master about tasks that are waiting for resources. The master holds
+//! back resources for these tasks as the resources become free, and may ask other frameworks to give resources back.
 
 use crate::{
     AgentId, AgentInfo, ExecutorId, OfferId, Resources, Role, TaskId, agent::Unavailability, constraints::Constraint,
@@ -13,23 +14,24 @@ use std::{
 pub const DEMANDS_MAX: usize = 256;
 /// The longest id of a demand, in bytes.
 pub const DEMAND_ID_BYTES_MAX: usize = 256;
-/// The maximum number of tasks in a demand for a gang.
+/// The maximum number of tasks in a demand for a gang, whose tasks must all start together.
 pub const GANG_TASKS_MAX: u32 = 100_000;
 
-/// Equal tasks that a scheduler would launch now if it had room for them.
+/// A number of equal tasks that a scheduler would launch now if it were offered enough resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Demand {
-    /// The demand's id, unique within the framework. Explanations show it, so use a name such as `/shop/db` or
-    /// `job 17`.
+    /// The demand's id, unique within the framework. Users see the id when they ask why work is waiting, so choose a
+    /// readable name such as `/shop/db` or `job 17`.
     pub id: String,
     /// The role of the tasks. The default is the framework's first role.
     pub role: Option<Role>,
-    /// The resources that each task needs. The master does not keep ports for a demand.
+    /// The resources that each task needs. The master never holds ports back for a demand.
     pub resources: Quantities,
-    /// The resources of a task on each agent, for a gang whose tasks differ in size. `resources` is then the mean.
+    /// The resources that one task needs on each agent. Set this for a gang whose tasks differ in size from agent to
+    /// agent. `resources` is then the mean over the tasks.
     pub resources_by_agent: BTreeMap<AgentId, Quantities>,
-    /// How many tasks wait. The master ignores a demand with 0.
+    /// The number of waiting tasks. The master ignores a demand whose count is 0.
     pub count: u32,
     /// An agent must meet all constraints of one of these groups. If there are no groups, the role's offer constraints
     /// apply.
@@ -40,28 +42,34 @@ pub struct Demand {
     pub excluded_agents: BTreeSet<AgentId>,
     /// The maximum number of these tasks on one agent. The default is unlimited.
     pub per_agent: Option<u32>,
-    /// Whether the tasks are a gang. The master then offers their room together.
+    /// Whether the tasks are a gang, which means that they must all start together. The master then offers the
+    /// resources for all of the tasks at once.
     pub all_at_once: bool,
-    /// Whether each task needs all CPUs, memory and GPUs of its agent, except [`OfferDetails::used_on_every_agent`].
+    /// Whether each task needs all CPUs, memory and GPUs of its agent. Only the resources in
+    /// [`OfferDetails::used_on_every_agent`] may be in use by other tasks.
     pub whole_agents: bool,
-    /// The framework's own tasks whose room goes to this demand when they end. Set the demand before you kill them.
+    /// Running tasks of this framework that the waiting tasks replace. When a listed task ends, the master holds that
+    /// task's resources back for this demand. Send the demand before you kill the listed tasks.
     pub replaces: Vec<TaskId>,
-    /// The tasks' `max_completion_time`. With it, they may use room that another demand cannot use yet.
+    /// The `max_completion_time` of the tasks. Tasks with a time limit may run on resources that the master is holding
+    /// back for another demand, as long as the other demand cannot use these resources yet.
     pub time_limit: Option<Duration>,
-    /// Reserves all matching agents for the framework during this time, whatever `resources` says. This needs the
-    /// permission `operate`.
+    /// Reserves all matching agents for the framework during this period, whatever `resources` says. The framework's
+    /// principal needs the permission `operate`.
     pub period: Option<Unavailability>,
-    /// Limits a period to the agents in this [host list](lists_host). The default is all agents.
+    /// Limits the reservation in `period` to the agents in this [host list](lists_host). The default is all agents.
     pub hosts: Option<String>,
-    /// Whether the master offers the kept room before it is enough for the demand. This is for schedulers with their
-    /// own backfill.
+    /// Whether the master offers the resources that it has held back so far, even before they are enough for the
+    /// demand. This is for schedulers that do their own backfill.
     pub offer_parts: bool,
-    /// Whether the scheduler waits before it launches the tasks. The master then only keeps the places of ended tasks.
+    /// Whether the scheduler is delaying the launch of these tasks on purpose. The master then only holds back the
+    /// resources of ended tasks that wait for a replacement, and collects no further resources for the demand.
     pub delayed: bool,
-    /// Whether these tasks are missing instances of a service. If so, `proffer status` reports when other frameworks
-    /// hold their room.
+    /// Whether these tasks are missing instances of a service. If so, `proffer status` reports a problem when other
+    /// frameworks hold the resources that the tasks need.
     pub service: bool,
-    /// The user in whose share the tasks count. The master ignores it unless the framework is a service of the cluster.
+    /// The user whose fair share the tasks count against. The master ignores this field unless the framework is one of
+    /// the cluster's own services.
     pub owner: Option<String>,
 }
 
@@ -92,7 +100,7 @@ impl Demand {
         }
     }
 
-    /// Makes the tasks a gang.
+    /// Makes the tasks a gang, so that they must all start together.
     #[must_use]
     pub fn all_at_once(self) -> Self {
         Self { all_at_once: true, ..self }
@@ -118,7 +126,8 @@ impl Demand {
 /// The complete list of a framework's demands.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SetDemands {
-    /// Calls can overtake each other, so the master ignores a lower version than it has seen in this session.
+    /// The version of this list. Calls can overtake each other, so the master ignores the list if it has already seen a
+    /// higher version in the same session.
     pub version: u64,
     /// The demands, the most important first.
     pub demands: Vec<Demand>,
@@ -126,7 +135,7 @@ pub struct SetDemands {
     pub releases_tasks: bool,
 }
 
-/// The master asks a scheduler to end a task soon, because another framework waits for its room.
+/// The master's request that a scheduler end a task soon, because another framework waits for the task's resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ReleaseRequest {
@@ -150,16 +159,19 @@ impl ReleaseRequest {
 pub struct OfferDetails {
     /// The offer.
     pub offer: OfferId,
-    /// The framework's custom executors on the agent. Further tasks need no resources for them.
+    /// The framework's custom executors that already run on the agent. A new task for one of these executors does not
+    /// need additional resources for the executor.
     pub executors: Vec<ExecutorId>,
-    /// The parts of the offer that the master has kept for this framework.
+    /// The parts of the offered resources that the master has held back for this framework.
     pub kept: Vec<KeptRoom>,
-    /// If it is set, tasks need a `max_completion_time` of at most this, because another demand waits for the room.
+    /// If this is set, each task on this offer needs a `max_completion_time` of at most this duration. The master sets
+    /// the limit when another demand is waiting for the same resources.
     pub time_limit: Option<Duration>,
-    /// Conditions that keep some tasks away from the agent. The master rejects the tasks that they affect.
+    /// Faults of the agent's machine that keep some tasks off the agent. The master rejects a task that one of these
+    /// faults affects.
     pub conditions: Vec<crate::AgentCondition>,
-    /// The resources that tasks of apps with an instance on every agent use on this agent. The rest counts as the whole
-    /// agent.
+    /// Some apps run one instance on every agent. These are the resources that such instances use on this agent. A task
+    /// that needs a whole agent gets everything except these resources.
     pub used_on_every_agent: Quantities,
 }
 
@@ -188,42 +200,42 @@ impl OfferDetails {
     }
 }
 
-/// Room that the master has kept.
+/// Resources that the master has held back for one framework, instead of offering them to other frameworks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct KeptRoom {
-    /// Why the master has kept the room.
+    /// What the master has held the resources back for.
     pub purpose: KeptFor,
-    /// The kept amounts.
+    /// The amounts that the master has held back.
     pub resources: Quantities,
 }
 
 impl KeptRoom {
-    /// Describes kept room.
+    /// Creates a description of resources that were held back for `purpose`.
     #[must_use]
     pub const fn new(purpose: KeptFor, resources: Quantities) -> Self {
         Self { purpose, resources }
     }
 }
 
-/// Why the master keeps room.
+/// Why the master holds resources back for a framework.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum KeptFor {
-    /// The demand with this id waits for the room.
+    /// The demand with this id waits for the resources.
     Demand(String),
-    /// This task has ended, and the master keeps its resources for a replacement.
+    /// This task has ended, and the master holds the task's resources back for a replacement task.
     PlaceOf(TaskId),
 }
 
 impl KeptFor {
-    /// The id of the demand, if the room is for one.
+    /// The id of the demand, if the resources are held back for a demand.
     #[must_use]
     pub fn demand(&self) -> Option<&str> {
         if let Self::Demand(id) = self { Some(id) } else { None }
     }
 
-    /// The ended task, if the room is kept for its replacement.
+    /// The id of the ended task, if the resources are held back for that task's replacement.
     #[must_use]
     pub const fn task(&self) -> Option<&TaskId> {
         if let Self::PlaceOf(task) = self { Some(task) } else { None }

@@ -3,8 +3,8 @@
 use crate::{AgentId, AgentInfo, FrameworkId, OfferId, Resources, Role, agent::Unavailability};
 use std::{sync::Arc, time::Duration};
 
-/// A claim on resources of one agent. When a framework accepts it, the master checks the tasks against the resources
-/// that are free at that time.
+/// An offer of resources on one agent. When a framework accepts the offer, the master checks the tasks against the
+/// resources that are free at that time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Offer {
     /// The offer's id, unique across all epochs.
@@ -31,8 +31,8 @@ pub const REFUSE_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 /// Tells the master how long to withhold the resources that a framework declines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Filters {
-    /// For this long, the master does not offer the declined resources of the agent again, nor a subset of them. Zero
-    /// sets no filter.
+    /// For this long, the master does not offer the framework the declined resources again, nor any subset of them. A
+    /// duration of zero sets no filter.
     pub refuse: Duration,
 }
 

@@ -12,11 +12,11 @@ pub struct Rejection {
     pub field: String,
     /// The reason with its numbers, as text for users.
     pub message: String,
-    /// The agent's free resources, if the operation was rejected because they were too few.
+    /// The agent's free resources. This is only set if the operation was rejected for lack of free resources.
     pub free: Option<Resources>,
 }
 
-/// The kinds of refusal. Each tells the caller what to do.
+/// The kinds of rejection. Each kind tells the caller what to do next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum RejectionKind {
     /// The request is invalid, so a retry gets the same answer.
@@ -27,9 +27,11 @@ pub enum RejectionKind {
     Conflict,
     /// The agent is not connected. Wait for another offer.
     AgentGone,
-    /// Another part of an all-or-nothing request was rejected, or this is a successor of a rejected task.
+    /// The task was rejected because another part of the request was rejected. Either the request is all-or-nothing, or
+    /// this task was to run after a rejected task as its successor.
     GangAborted,
-    /// The request belongs to an earlier epoch, and may or may not have been carried out. Reconcile its tasks.
+    /// The request dates from an earlier leader's term, and may or may not have been carried out. Reconcile the
+    /// request's tasks to find out.
     OutcomeUnknown,
     /// The principal may not do this.
     Unauthorized,

@@ -1,11 +1,12 @@
-//! The text form of a control, such as `control 7.1.0 2 limit=60 suspended`. Executors also store controls in this form.
+//! The text form of a `TaskControl` message, such as `control 7.1.0 2 limit=60 suspended`. Executors also use this form
+//! to store such messages.
 
 use crate::{
     TaskId,
     control::{PreemptionSignal, TaskControl},
 };
 
-/// Writes a control as the message that executors of 0.3 understand.
+/// Formats a `TaskControl` as the text message that executors of release 0.3 understand.
 #[must_use]
 pub fn control_text(control: &TaskControl) -> String {
     let mut words = vec![format!("control {} {}", control.task, control.number)];
@@ -15,7 +16,7 @@ pub fn control_text(control: &TaskControl) -> String {
     words.join(" ")
 }
 
-/// Reads a message for the built-in executor. Returns `None` if the message is not a control.
+/// Parses a text message for the built-in executor. Returns `None` if the text does not describe a `TaskControl`.
 #[must_use]
 pub fn parse_control(data: &[u8]) -> Option<TaskControl> {
     // Cap the times, because longer ones could overflow a clock.

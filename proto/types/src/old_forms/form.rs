@@ -6,7 +6,8 @@ use std::{
     str::FromStr,
 };
 
-/// The label or variable that is the old form of a field.
+/// The label or environment variable in which earlier releases stored the value of a field. It is called the field's
+/// old form.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Form {
     field: &'static str,
@@ -14,7 +15,8 @@ pub(super) struct Form {
     name: &'static str,
 }
 
-/// A field and its old form have different values.
+/// The error for a field whose value differs from its old form, the label or variable that earlier releases used
+/// instead.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("contradicts its old form, the {kind} {name}={text}; leave out the {kind}")]
 pub struct Contradiction {
@@ -45,7 +47,8 @@ impl Form {
         Self { field, kind: "variable", name }
     }
 
-    /// Returns the value of the field or of its old form. Removes the old form if writing restores it exactly.
+    /// Returns the field's value. If the field is unset, the value comes from the label or variable in `texts`. That
+    /// entry is removed from `texts` if `write` would restore exactly the same text.
     pub(super) fn read<T: Display + FromStr + PartialEq>(
         self,
         field: Option<T>,
@@ -56,21 +59,23 @@ impl Form {
         if field.is_some() && field != value {
             return Err(self.contradiction(text));
         }
-        // A text with a NUL stays in place, so that the validation of variables rejects it.
+        // A text that contains a NUL stays in `texts`, so that the later validation of environment variables rejects
+        // it.
         if !text.is_empty() && !text.contains('\0') && value.as_ref().is_some_and(|value| is_spelled(value, text)) {
             texts.remove(self.name);
         }
         Ok(value)
     }
 
-    /// Sets the old form. If the old form already has this value, its spelling is kept.
+    /// Writes `value` into the label or variable. If the existing text already means this value, the text stays as it
+    /// is.
     pub(super) fn write(self, value: &dyn Value, texts: &mut Labels) {
         if !texts.get(self.name).is_some_and(|text| value.is_meant_by(text)) {
             texts.insert(self.name.to_owned(), value.to_string());
         }
     }
 
-    /// Adds the old form. Fails if the old form is already there with another value.
+    /// Adds the label or variable to `texts`. Fails if `texts` already has it with a different value.
     pub(super) fn merge(self, value: &dyn Value, texts: &mut Labels) -> Result<(), Contradiction> {
         match texts.get(self.name) {
             Some(text) if !value.is_meant_by(text) => return Err(self.contradiction(text)),
@@ -80,7 +85,7 @@ impl Form {
         Ok(())
     }
 
-    /// The number of bytes that the old form adds to the estimated size of the labels or variables.
+    /// The number of bytes that this label or variable adds to the estimated size of a message.
     pub(super) fn weight(self, value: &dyn Value) -> usize {
         let mut bytes = self.name.len() + 4;
         for_each_piece(value, |piece| bytes += piece.len());
@@ -98,7 +103,8 @@ fn is_spelled(value: &dyn Value, text: &str) -> bool {
     rest == Some("")
 }
 
-/// Formats a value without allocating, because each launch does so several times.
+/// Formats a value, and passes the text to `visit` piece by piece. This avoids allocations, which matters because each
+/// launch formats several values.
 fn for_each_piece(value: &dyn Value, visit: impl FnMut(&str)) {
     struct Pieces<F>(F);
 

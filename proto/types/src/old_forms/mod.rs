@@ -1,7 +1,8 @@
-//! Translates between typed values and their old forms: the labels, variables and texts of earlier releases.
+//! Translates between typed fields and their old forms. An old form is the label, environment variable or text in which
+//! earlier releases stored the same value.
 //!
-//! Messages and journals carry the old forms next to the fields, and the SDK's `TaskInfo` has only the old forms.
-//! New features get no old form.
+//! Messages and journals carry both the typed field and the old label or variable. The SDK's `TaskInfo` has only the
+//! labels and variables. New features get only a typed field.
 
 mod control;
 mod form;

@@ -1,4 +1,5 @@
-//! The old forms of an update's fields. The SDK exports [`TaskStatus`], so its labels also hold these values in memory.
+//! The labels in which earlier releases sent some fields of a status update. The current release also holds these
+//! values in labels in memory, because the SDK exports [`TaskStatus`], so that struct cannot gain fields.
 
 use super::form::{Contradiction, Form};
 use crate::{
@@ -8,33 +9,33 @@ use crate::{
 
 const NODE_FAILURE: &str = "node_failure";
 
-/// Adds the field `usage` to the labels of an update.
+/// Copies the protocol's field `usage` into the labels of a status update.
 ///
 /// # Errors
-/// A label has another value.
+/// One of the labels already exists with a different value.
 pub fn merge_usage(usage: Usage, labels: &mut Labels) -> Result<(), Contradiction> {
     Form::label("usage.cpu_user_ms", CPU_USER_MS).merge(&usage.cpu_user_ms, labels)?;
     Form::label("usage.cpu_system_ms", CPU_SYSTEM_MS).merge(&usage.cpu_system_ms, labels)?;
     Form::label("usage.memory_peak_bytes", MEMORY_PEAK_BYTES).merge(&usage.memory_peak_bytes, labels)
 }
 
-/// Adds the field `node_failure` to the labels of an update.
+/// Copies the protocol's field `node_failure` into the labels of a status update.
 ///
 /// # Errors
-/// The label has another value.
+/// The label already exists with a different value.
 pub fn merge_node_failure(why: String, labels: &mut Labels) -> Result<(), Contradiction> {
     Form::label("node_failure", NODE_FAILURE).merge(&why, labels)
 }
 
 impl TaskStatus {
-    /// Why the agent's prolog or epilog has failed. Unlike the exit code and the message, a job cannot influence this
-    /// value.
+    /// Why the agent's prolog or epilog, the script that runs before or after a job, has failed. A job can choose its
+    /// exit code and influence the message, but cannot influence this value.
     #[must_use]
     pub fn node_failure(&self) -> Option<&str> {
         self.labels.get(NODE_FAILURE).map(String::as_str)
     }
 
-    /// Sets [`Self::node_failure`], unless the update has an earlier failure.
+    /// Sets [`Self::node_failure`], unless it is already set.
     pub fn add_node_failure(&mut self, why: String) {
         self.labels.entry(NODE_FAILURE.to_owned()).or_insert(why);
     }

@@ -1,8 +1,9 @@
-//! The old forms of a task's options.
+//! The old forms of a task's options: the labels and environment variables that earlier releases used instead.
 //!
-//! Reading moves each old form into its option, and writing adds the old form again. An old form with an unusual
-//! spelling also stays among the labels or variables, so that it is passed on unchanged. A malformed old form sets no
-//! option. It is passed on too, and causes an error where the option is used.
+//! When a task is read, each such label or variable is moved into its option. When the task is written, the label or
+//! variable is added again. If its value has an unusual spelling, reading sets the option but also keeps the label or
+//! variable, so that the spelling is passed on unchanged. A malformed value sets no option. It is passed on too, and
+//! causes an error where the option is used.
 
 use super::form::{Contradiction, Form, Value};
 use crate::{
@@ -17,10 +18,10 @@ use crate::{
 };
 use std::{fmt, str::FromStr};
 
-/// The shell line by which agents of 0.3 recognise [`JobStart::Supervisor`].
+/// Agents of release 0.3 treat a task with this shell line as [`JobStart::Supervisor`].
 pub const SUPERVISOR_LINE: &str = "exec \"$PROFFER_PROGRAM\" job-supervisor";
 
-/// The start of a shell line by which agents of 0.3 recognise [`JobStart::Redirected`].
+/// Agents of release 0.3 treat a task whose shell line starts with this text as [`JobStart::Redirected`].
 pub const REDIRECTION_COMMENT: &str = "# job-output ";
 
 const OWNER: Form = Form::label("owner", OWNER_LABEL);
@@ -39,16 +40,16 @@ const USAGE: Form = Form::variable("report_usage", REPORT_USAGE);
 const IPC: Form = Form::variable("private_ipc", PRIVATE_IPC);
 const KEPT_OUTPUT: Form = Form::variable("keep_output_mib", KEEP_OUTPUT);
 
-/// Takes the options out of a task's labels and variables.
+/// Returns the options that a task's labels and variables express, and removes these labels and variables.
 pub fn take(labels: &mut Labels, variables: &mut Labels) -> TaskOptions {
-    // Without fields, there is nothing to contradict.
+    // `merge` cannot fail here, because no option is set that a label or variable could contradict.
     merge(TaskOptions::default(), labels, variables).unwrap_or_default()
 }
 
-/// Like [`take`], for a task that also has fields.
+/// Like [`take`], but for a task that already has some options set in `fields`.
 ///
 /// # Errors
-/// A field is set, and its old form has another value.
+/// An option is set in `fields`, and its label or variable has a different value.
 pub fn merge(fields: TaskOptions, labels: &mut Labels, variables: &mut Labels) -> Result<TaskOptions, Contradiction> {
     let job_id = JOB.read(fields.job_id, labels)?;
     let limits = Some(fields.limits).filter(|limits| !limits.is_empty());
@@ -56,7 +57,8 @@ pub fn merge(fields: TaskOptions, labels: &mut Labels, variables: &mut Labels) -
         owner: OWNER.read(fields.owner, labels)?,
         app_id: APP.read(fields.app_id, labels)?,
         job_id,
-        // These labels have no prefix, so other tasks may use them freely.
+        // The labels for job details lack the prefix `proffer.`, so a task that is not a job may use the same names for
+        // its own purposes. Only read these labels for jobs.
         job_details: if job_id.is_some() { merge_details(fields.job_details, labels)? } else { None },
         successor_of: SUCCESSOR.read(fields.successor_of, labels)?,
         limits: RESOURCE_LIMITS.read(limits, labels)?.unwrap_or_default(),
@@ -84,7 +86,8 @@ fn merge_details(
     Ok(details.unless_empty())
 }
 
-/// Recognises the shell line of a job whose scheduler, master or agent lacks the field.
+/// Derives the option `job_start` from a job's shell line. This is needed if the job's scheduler, master or agent is
+/// too old to know that option.
 #[must_use]
 pub fn job_start(line: &str) -> Option<JobStart> {
     if line == SUPERVISOR_LINE {
@@ -93,17 +96,18 @@ pub fn job_start(line: &str) -> Option<JobStart> {
     line.starts_with(REDIRECTION_COMMENT).then_some(JobStart::Redirected)
 }
 
-/// Adds the labels that are old forms of these options.
+/// Adds the labels with which earlier releases expressed these options.
 pub fn add_labels(options: &TaskOptions, labels: &mut Labels) {
     for_each_label(options, &mut |form, value| form.write(value, labels));
 }
 
-/// Adds the variables that are old forms of these options. They replace inherited ones with other values.
+/// Adds the environment variables with which earlier releases expressed these options. If the task has inherited such a
+/// variable with a different value, that value is overwritten.
 pub fn add_variables(options: &TaskOptions, variables: &mut Labels) {
     for_each_variable(options, &mut |form, value| form.write(value, variables));
 }
 
-/// The estimated size of the old forms of these options, in bytes.
+/// The estimated size, in bytes, of the labels and variables that repeat these options for earlier releases.
 #[must_use]
 pub fn weight(options: &TaskOptions) -> usize {
     let mut bytes = 0;
@@ -142,7 +146,7 @@ fn visit(form: Form, value: Option<&impl Value>, visitor: Visitor<'_>) {
     }
 }
 
-/// Reads the old form of the limits.
+/// Reads a task's resource limits from the label that earlier releases used for them.
 ///
 /// # Errors
 /// The label is malformed.
@@ -150,7 +154,7 @@ pub fn limits(labels: &Labels) -> Result<ResourceLimits, InvalidLimits> {
     labels.get(LIMITS).map_or(Ok(ResourceLimits::default()), |text| text.parse())
 }
 
-/// Reads the old form of the private IPC namespace.
+/// Reads a task's request for a private IPC namespace from the variable that earlier releases used for it.
 ///
 /// # Errors
 /// The variable is malformed.
@@ -158,7 +162,7 @@ pub fn private_ipc(variables: &Labels) -> Result<Option<PrivateIpc>, InvalidIpc>
     variables.get(PRIVATE_IPC).map(|text| text.parse()).transpose()
 }
 
-/// Reads the old form of the limit on kept output.
+/// Reads how many MiB of a task's output to keep, from the variable that earlier releases used for this limit.
 ///
 /// # Errors
 /// The variable is malformed.
@@ -166,7 +170,7 @@ pub fn keep_output_mib(variables: &Labels) -> Result<Option<u32>, InvalidOutputL
     variables.get(KEEP_OUTPUT).map(|text| output::parse_limit(text)).transpose()
 }
 
-/// The value of a boolean option that is on. An option that is off has no old form.
+/// The value of a boolean option that is on. For an option that is off, no label or variable is written.
 #[derive(PartialEq)]
 struct On;
 

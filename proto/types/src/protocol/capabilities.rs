@@ -1,12 +1,12 @@
-//! The optional parts of the protocol that a process understands. Its peers check these capabilities, and never compare
-//! versions.
+//! Capabilities are the optional parts of the protocol that a process understands. A process checks the capabilities of
+//! its peer, and never compares version numbers.
 
-/// An optional part of the protocol. Processes of 0.3 list none.
+/// An optional part of the protocol. Processes of release 0.3 list no capabilities.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Capability {
     /// The process understands a typed [`crate::control::TaskControl`].
     TaskControl,
-    /// A master keeps room for [`crate::demand::Demand`]s.
+    /// A master holds back resources for the waiting tasks that schedulers describe in [`crate::demand::Demand`]s.
     Demands,
     /// An agent can export and import volumes.
     VolumeTransfers,
@@ -14,15 +14,17 @@ pub enum Capability {
     UnixIds,
     /// An agent runs as root, so it can run tasks as different users.
     SwitchesUsers,
-    /// An agent can give owners their own `/tmp`.
+    /// An agent can give each task owner a separate `/tmp`.
     PrivateTmp,
     /// An agent answers whether its machine knows a Unix user.
     UserLookups,
-    /// An agent shuts custom executors down on request, and replaces idle ones.
+    /// An agent shuts a custom executor down on request. It also replaces an idle custom executor if a launch describes
+    /// that executor differently.
     ExecutorShutdown,
     /// The built-in executor applies a task's [`crate::Login`].
     Logins,
-    /// A master has named frameworks with standbys and stored state, and destroys volumes on request.
+    /// A master supports named frameworks, including standby schedulers and stored state. It also destroys volumes on
+    /// request.
     NamedFrameworks,
 }
 

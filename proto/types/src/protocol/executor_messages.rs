@@ -11,7 +11,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 /// A message from an executor to its agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FromExecutor {
-    /// Identifies the executor. It must be the first message on a connection, and must not be repeated.
+    /// Identifies the executor. This must be the first message on a connection, and must not be repeated.
     Subscribe(Subscription),
     /// Status updates. The updates of each task are in order.
     Updates(Vec<NumberedStatus>),
@@ -20,14 +20,15 @@ pub enum FromExecutor {
 }
 
 impl FromExecutor {
-    /// Splits this into messages of a bounded size. Agents of every release understand them.
+    /// Splits this message into messages of a bounded size. Agents of every release understand the resulting messages.
     #[must_use]
     pub fn split(self) -> Vec<Self> {
         match self {
             Self::Subscribe(mut subscription) => {
                 let mut parts = batches(std::mem::take(&mut subscription.unacknowledged), BATCH_MAX).into_iter();
                 subscription.unacknowledged = parts.next().unwrap_or_default();
-                // The agent would launch a task again if it found neither the task nor its end in the subscription.
+                // Some terminal updates now follow in later messages, so list their tasks in the subscription. If the
+                // subscription had neither a task nor its terminal update, the agent would launch the task again.
                 let later = parts.as_slice().iter().flatten().map(|update| &update.status);
                 let ended = later.filter(|status| status.state.is_terminal());
                 subscription.tasks.extend(ended.map(|status| status.task.clone()));
@@ -61,7 +62,7 @@ pub struct Subscription {
 /// A status update with the number that the executor has given it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NumberedStatus {
-    /// The update's number. It starts at 1 for each task.
+    /// The update's number. The updates of each task are numbered from 1.
     pub number: u64,
     /// The update. The agent fills in its sequence, source, agent and executor.
     pub status: TaskStatus,
@@ -79,7 +80,7 @@ pub enum ToExecutor {
         /// The time between SIGTERM and SIGKILL for a task without its own grace period.
         kill_grace: Duration,
     },
-    /// Start these tasks. Skip any that were already started.
+    /// Start these tasks. The executor must skip any task that it has already started.
     Launch {
         /// The tasks.
         tasks: Vec<TaskLaunch>,
@@ -93,7 +94,7 @@ pub enum ToExecutor {
         /// How long the tasks get to stop.
         policy: KillPolicy,
     },
-    /// The agent has stored each of these tasks' updates up to the given number.
+    /// For each listed task, the agent has stored all updates up to the given number.
     Acknowledged(Vec<(TaskId, u64)>),
     /// Bytes from the scheduler.
     Message(Vec<u8>),
@@ -115,10 +116,10 @@ pub struct TaskLaunch {
     pub task: Arc<TaskInfo>,
     /// The path of the task's sandbox.
     pub sandbox: PathBuf,
-    /// The task's Unix user, unless its command names one.
+    /// The Unix user that runs the task, unless the task's command names another user.
     pub user: Option<String>,
-    /// Whether an earlier start of this executor may have had the task. If so, the executor adopts the task or reports
-    /// its end, and never starts it.
+    /// Whether an earlier process of this executor may have received the task. If so, the executor adopts the task if
+    /// it is still running, and otherwise reports its end. The executor must never start such a task.
     pub adopt: bool,
     /// The GPUs that the agent has assigned to the task. Agents of the first release leave this empty.
     pub gpus: Vec<GpuDevice>,

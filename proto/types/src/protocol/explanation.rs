@@ -1,8 +1,8 @@
-//! The master's answer to the question why something waits.
+//! The master's explanation of why a framework or a task is waiting.
 
 use std::borrow::Cow;
 
-/// The reasons why something waits.
+/// The reasons why a framework or a task is waiting.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Explanation {
     /// A summary in one line.
@@ -18,6 +18,6 @@ pub struct ReasonLine {
     pub code: Cow<'static, str>,
     /// The reason with its numbers, as text for users.
     pub message: String,
-    /// The number of agents to which the reason applies, or 0 if it is not about agents.
+    /// The number of agents to which the reason applies, or 0 if the reason is not about agents.
     pub agents: u32,
 }

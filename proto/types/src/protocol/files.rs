@@ -7,7 +7,7 @@ use crate::TaskKey;
 pub struct FileRequest {
     /// The task that owns the sandbox.
     pub key: TaskKey,
-    /// The path within the sandbox, which it must not leave. An empty path means the sandbox itself.
+    /// The path, relative to the sandbox. It must not lead outside the sandbox. An empty path means the sandbox itself.
     pub path: String,
     /// Whether to list, read or follow the path.
     pub action: FileAction,
@@ -15,8 +15,8 @@ pub struct FileRequest {
     pub offset: i64,
     /// The maximum number of bytes to read. The default is unlimited.
     pub length: Option<u64>,
-    /// Whether the path is an output of the task, whose rotated parts are read as one file. The offset then counts from
-    /// the first byte that the task ever wrote to that output.
+    /// Whether to read a task's output file, such as `stdout`, together with its rotated parts as one file. The offset
+    /// then counts from the first byte that the task ever wrote to that output.
     pub whole: bool,
 }
 
@@ -31,7 +31,7 @@ pub enum FileAction {
     Follow,
 }
 
-/// A master's request that an agent opens a data stream.
+/// A master's request that an agent open a separate stream, over which the agent answers a file request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OpenData {
     /// The token that the agent sends back as the first message of the stream.

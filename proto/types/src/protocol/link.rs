@@ -12,12 +12,12 @@ use std::{sync::Arc, time::Duration};
 /// A message from an agent to a master.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FromAgent {
-    /// The agent's description, tasks and executors. The agent sends this first, and again when its description
-    /// changes.
+    /// The agent's description, tasks and executors. This is the agent's first message on a connection. The agent sends
+    /// it again when the description changes.
     Register(Box<Registration>),
     /// Status updates. The updates of each task are in order.
     Updates(Vec<(FrameworkId, TaskStatus)>),
-    /// The answer to a ping. The agent also sends it unasked when its conditions change.
+    /// The answer to a ping. The agent also sends a pong without a ping when the conditions of its machine change.
     Pong {
         /// The number of the latest ping.
         number: u64,
@@ -42,9 +42,9 @@ pub enum FromAgent {
         /// How the executor ended, as text for users.
         message: String,
     },
-    /// The data of these volumes is gone.
+    /// The agent has removed the data of these volumes.
     VolumesWiped(Vec<VolumeId>),
-    /// Ended tasks whose sandboxes the agent still has, in the order in which they ended.
+    /// The ended tasks whose sandboxes the agent still has, sorted by the time at which the tasks ended.
     Past(Vec<PastTask>),
 }
 
@@ -68,11 +68,11 @@ pub struct PastTask {
 }
 
 impl PastTask {
-    /// Longest message or name that is remembered, in bytes.
+    /// The maximum length, in bytes, of a message or name in the record of an ended task.
     const MESSAGE_MAX: usize = 1024;
 
-    /// Creates the record of an ended task. It shortens long texts, and drops the data and labels of the last update,
-    /// which are private to the framework.
+    /// Creates the record of an ended task. Long texts are shortened. The last update's data and labels are dropped,
+    /// because they are private to the framework.
     #[must_use]
     pub fn new(
         key: TaskKey,
@@ -94,15 +94,15 @@ impl PastTask {
     }
 }
 
-/// The ping number with which a master shows that it is still reading a large registration.
+/// A master sends a ping with this number to tell an agent that it is still reading the agent's large registration.
 pub const REGISTRATION_PING: u64 = 0;
 
-/// An agent's description, tasks and executors, which it sends on each new link.
+/// An agent's description, tasks and executors. The agent sends these each time it connects to a master.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Registration {
-    /// The agent's id. If it has none yet, the master chooses one.
+    /// The agent's id, or `None` if the agent has no id yet. The master then chooses an id.
     pub id: Option<AgentId>,
-    /// The agent's cluster, or `None` if it has not joined one yet.
+    /// The agent's cluster, or `None` if the agent has not joined a cluster yet.
     pub cluster: Option<ClusterId>,
     /// The agent's description.
     pub info: AgentInfo,
@@ -116,13 +116,14 @@ pub struct Registration {
     pub task_format: u32,
     /// The optional parts of the protocol that the agent understands.
     pub capabilities: Capabilities,
-    /// The places of ended tasks that still wait for a replacement.
+    /// The resources of recently ended tasks that the master should still hold back for replacement tasks.
     pub places: Vec<KeptPlace>,
     /// The persistent volumes on the agent's disk.
     pub volumes: Vec<VolumeInfo>,
     /// All current conditions of the agent's machine.
     pub conditions: Vec<AgentCondition>,
-    /// Lets the master tell the agent apart from another machine with a copy of its disk.
+    /// Identifies the machine's current boot. With this, the master can tell the agent apart from another machine that
+    /// runs on a copy of the agent's disk.
     pub boot: Boot,
 }
 
@@ -131,12 +132,13 @@ pub struct Registration {
 pub struct Boot {
     /// The kernel's boot id, or empty if it is unknown.
     pub id: String,
-    /// Whether a master has refused this agent as a copy. The agent reports that, because a new leader would not know
-    /// it.
+    /// Whether a master has refused this agent because it took the agent for a copy of another machine. The agent
+    /// reports the refusal, because a newly elected master would not know of it.
     pub was_refused_as_copy: bool,
 }
 
-/// The resources of an ended task with [`TaskOptions::keep_place`].
+/// The resources of an ended task, which the master holds back for a replacement task. A task requests this with
+/// [`TaskOptions::keep_place`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeptPlace {
     /// The ended task.
@@ -145,7 +147,7 @@ pub struct KeptPlace {
     pub role: Role,
     /// The task's resources.
     pub resources: Resources,
-    /// How much longer the master keeps the resources.
+    /// How much longer the master holds the resources back.
     pub remaining: Duration,
 }
 
@@ -158,7 +160,7 @@ pub struct AgentTask {
     pub executor: ExecutorId,
     /// The role for which the task's resources were offered.
     pub role: Role,
-    /// The task's description. It is `None` once the task has ended.
+    /// The task's description, or `None` once the task has ended.
     pub info: Option<Arc<TaskInfo>>,
     /// The task's latest update, whether it is acknowledged or not.
     pub latest: TaskStatus,
@@ -188,10 +190,10 @@ pub struct ExecutorMessage {
     pub data: Vec<u8>,
 }
 
-/// A message from a master to an agent. The master sends its epoch with each one.
+/// A message from a master to an agent. The master sends its epoch with each message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ToAgent {
-    /// The master has admitted the agent, and has stored that in the registry.
+    /// The master has admitted the agent, and has stored the admission in the registry.
     Registered {
         /// The agent's id.
         id: AgentId,
@@ -201,15 +203,15 @@ pub enum ToAgent {
         ping_interval: Duration,
         /// After this many missed pings, the agent looks for the leader again.
         ping_misses: u32,
-        /// After a change of leader, each agent waits a random time up to this long, so that they don't all register at
-        /// once.
+        /// After a change of leader, each agent waits for a random time of up to this duration before it registers, so
+        /// that the agents don't all register at once.
         reconnect_within: Duration,
-        /// How many of its most recently ended tasks the agent should report.
+        /// The maximum number of recently ended tasks that the agent should report.
         past_tasks_max: u32,
     },
-    /// The master does not admit the agent, and closes the link.
+    /// The master does not admit the agent, and closes the connection.
     Refused {
-        /// The reason, on which the agent branches.
+        /// The reason, as a code that decides what the agent does next.
         reason: RefusedReason,
         /// The reason, as text for operators.
         message: String,
@@ -224,13 +226,14 @@ pub enum ToAgent {
         tasks: Vec<crate::TaskId>,
         /// How long the tasks get to stop.
         policy: KillPolicy,
-        /// A limit on each task's drain time and grace period together, which overrides all other settings. If a custom
-        /// executor has not stopped the tasks by then, the agent kills it with all its tasks.
+        /// The longest time that stopping one task may take. It caps the sum of the drain time and the grace period,
+        /// and overrides all other settings. If a custom executor has not stopped the tasks in that time, the agent
+        /// kills the executor together with all of the executor's tasks.
         max_grace: Option<Duration>,
-        /// Whether the master kills the tasks to make room for another role's guarantee.
+        /// Whether the master kills the tasks to free resources for another role's guarantee.
         reclaims: bool,
     },
-    /// Updates up to these numbers need not be sent again.
+    /// Acknowledges status updates. For each listed task, the agent need not resend the updates up to the given number.
     Acknowledge(Vec<(TaskKey, u64)>),
     /// Checks that the agent is alive. The agent answers with a pong that has the same number.
     Ping(u64),
@@ -255,7 +258,7 @@ pub enum ToAgent {
 pub struct AgentLaunch {
     /// The tasks' framework.
     pub framework: FrameworkId,
-    /// The Unix user for the tasks that name none.
+    /// The default Unix user, for tasks that do not name their own user.
     pub user: Option<String>,
     /// The role for which the resources were offered.
     pub role: Role,
@@ -266,18 +269,18 @@ pub struct AgentLaunch {
 /// Why an agent is not admitted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RefusedReason {
-    /// The agent belongs to another cluster. It keeps its tasks, and tries again.
+    /// The agent belongs to another cluster than the master. The agent keeps its tasks running, and tries again.
     WrongCluster,
-    /// An operator has marked the agent as gone. The agent stops its tasks, and its id cannot be used again.
+    /// An operator has marked the agent as GONE. The agent stops its tasks, and the agent's id cannot be used again.
     Gone,
     /// The agent's description is invalid.
     Invalid,
     /// The master is no longer the leader.
     NotLeader,
-    /// Another machine has the agent's id, and still answers.
+    /// Another machine is registered with the same agent id, and that machine still answers the master.
     Copy,
 }
 
-// These aliases keep the names of 0.2 working.
+// These aliases let code that uses the names from release 0.2 still compile.
 #[doc(hidden)]
 pub use {AgentExecutor as HeldExecutor, AgentTask as HeldTask};

@@ -8,7 +8,8 @@ use std::time::Duration;
 pub struct Query {
     /// The task.
     pub task: TaskId,
-    /// The agent on which the scheduler expects the task. It helps the master to tell a gone task from an unknown one.
+    /// The agent on which the scheduler expects the task. This helps the master to decide whether a task that it does
+    /// not know is GONE or UNKNOWN.
     pub agent: Option<AgentId>,
 }
 
@@ -17,8 +18,8 @@ pub struct Query {
 pub enum Answer {
     /// The task's current status.
     Status(TaskStatus),
-    /// The master does not know yet, because agents that may have the task have not reconnected after a failover. This
-    /// is not a task state, so ask again later.
+    /// The master does not know the task's state yet, because agents that may have the task have not reconnected since
+    /// a failover. This answer is not a task state. Ask again later.
     Recovering {
         /// The task.
         task: TaskId,

@@ -1,10 +1,10 @@
-//! The stable codes with which Proffer's HTTP servers say why they have refused a request.
+//! The stable codes with which Proffer's HTTP servers tell a client why a request was refused.
 //!
 //! The codes travel in headers, because the clients of Marathon and Docker reject unknown fields in a body.
 
 use std::fmt;
 
-/// The header that has the [name](RefusalCode::name) of the code.
+/// The HTTP header that carries the [name](RefusalCode::name) of the code.
 pub const CODE_HEADER: &str = "proffer-error-code";
 
 /// The header that says `true` if [a retry can help](RefusalCode::is_retryable), and `false` otherwise.
@@ -34,7 +34,7 @@ pub enum RefusalCode {
     Locked,
     /// The object's state does not allow the request now, but will change by itself.
     Busy,
-    /// The caller is over one of its limits.
+    /// The caller has exceeded one of the limits that apply to it.
     RateLimited,
     /// No leader has received the request.
     Unavailable,
@@ -42,7 +42,7 @@ pub enum RefusalCode {
     OutcomeUnknown,
     /// The server has failed for another reason.
     Failed,
-    /// A later release has sent a code that this one does not know. No server sends this value.
+    /// A server of a later release has sent a code that this release does not know. No server sends `Unknown` itself.
     Unknown,
 }
 
@@ -65,7 +65,7 @@ impl RefusalCode {
         Self::Failed,
     ];
 
-    /// The code as it is sent. A name never changes.
+    /// The code's name, as servers send it. The name of a code never changes.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -87,15 +87,17 @@ impl RefusalCode {
         }
     }
 
-    /// The code of this name, or [`Self::Unknown`].
+    /// Returns the code that has this name, or [`Self::Unknown`] if there is no such code.
     #[must_use]
     pub fn from_name(name: &str) -> Self {
         Self::ALL.iter().copied().find(|code| code.name() == name).unwrap_or(Self::Unknown)
     }
 
-    /// The general code of an HTTP status. It stands in for the code of a server before 0.6, which sends none.
+    /// Derives a general code from an HTTP status. Clients use this for servers older than release 0.6, which send no
+    /// code.
     ///
-    /// `has_retry_after` says whether the answer has that header. Servers only send it if nothing was carried out.
+    /// `has_retry_after` says whether the answer has the header `Retry-After`. Servers only send that header if they
+    /// have carried out no part of the request.
     #[must_use]
     pub const fn from_status(status: u16, has_retry_after: bool) -> Self {
         match status {
@@ -113,7 +115,7 @@ impl RefusalCode {
         }
     }
 
-    /// Whether the same request may succeed later, although nobody has changed anything.
+    /// Whether repeating the same request later may succeed, even if nobody changes anything in the meantime.
     ///
     /// After [`Self::OutcomeUnknown`], only repeat a request that does no harm if it is carried out twice.
     #[must_use]

@@ -1,5 +1,5 @@
-//! The events that a scheduler handles. The SDK's session makes them from the master's stream and from the answers to
-//! calls, without duplicates. The cores of frameworks take them as input.
+//! The events that a scheduler handles. The SDK builds these events from the master's event stream and from the answers
+//! to calls, and removes duplicates. The core logic of each framework takes the events as its input.
 
 use crate::{
     AgentId, ExecutorId, FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus,
@@ -12,25 +12,28 @@ use crate::{
 /// An event that a scheduler handles.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SchedulerEvent {
-    /// Another scheduler of the named framework is active, and this one waits.
+    /// This scheduler is on standby, because another scheduler of the same named framework is active.
     Standby(FrameworkId),
-    /// The stored state of the named framework. It comes once, directly before the first `Subscribed`.
+    /// The keys and values that the master stores for the named framework. This event comes once, directly before the
+    /// first `Subscribed`.
     StoredState(Entries),
-    /// The master has answered for every task that the scheduler has asked about since the latest new session began.
+    /// Reconciliation is complete. The master has answered for every task that the scheduler has asked about since the
+    /// scheduler last subscribed without resuming an earlier subscription.
     Reconciled,
     /// The scheduler is subscribed.
     Subscribed {
         /// The framework's id.
         framework: FrameworkId,
-        /// Whether this continues an earlier subscription. If not, all earlier offers were rescinded.
+        /// Whether this subscription resumes an earlier one. If it does not, all earlier offers were rescinded.
         resumed: bool,
     },
-    /// The subscription broke, or no master answers. This comes at once, and repeats until the scheduler is subscribed.
+    /// The subscription broke, or no master answers. This event comes at once, and repeats until the scheduler is
+    /// subscribed.
     Disconnected {
         /// The reason.
         message: String,
     },
-    /// Details of offers in the next event.
+    /// Further details about some of the offers in the `Offers` event that follows.
     OfferDetails(Vec<OfferDetails>),
     /// New offers.
     Offers(Vec<Offer>),
@@ -38,7 +41,7 @@ pub enum SchedulerEvent {
     Rescinded(Vec<OfferId>),
     /// A status update. The updates of each task arrive in order.
     Update(TaskStatus),
-    /// A task was not launched, or the cluster has no record of its launch.
+    /// A task was not launched, or the cluster has no record of the task's launch.
     Rejected {
         /// The task.
         task: TaskId,
@@ -65,9 +68,11 @@ pub enum SchedulerEvent {
     },
     /// Drains or maintenance of agents have changed.
     AgentNotices(AgentNotices),
-    /// All tasks that the scheduler is asked to end. The list replaces the one before.
+    /// All tasks that the master currently asks the scheduler to end. This list replaces the list of the previous
+    /// `Release` event.
     Release(Vec<ReleaseRequest>),
-    /// The master of this subscription is of an earlier release, and keeps no room for demands.
+    /// The current master is of an earlier release that does not support demands, so it does not hold back resources
+    /// for waiting tasks.
     DemandsUnsupported,
     /// A call was refused as a whole.
     Refused {

@@ -24,33 +24,36 @@ use std::{
 pub struct Subscribe {
     /// The framework's description. If it has an id, this scheduler takes over that framework.
     pub framework: FrameworkInfo,
-    /// Orders the schedulers of a framework. The master refuses a lower incarnation than the registered one, and a
-    /// higher one takes over. With equal incarnations, the later subscription takes over.
+    /// The scheduler's incarnation number, which decides which of a framework's schedulers is in charge. The master
+    /// refuses a scheduler whose number is lower than that of the registered scheduler. A scheduler with a higher
+    /// number takes over. If the numbers are equal, the scheduler that subscribes later takes over.
     pub incarnation: u64,
-    /// Tells apart schedulers with the same incarnation. Without this id, the master compares their sessions.
+    /// Tells apart schedulers that have the same incarnation number. Without this id, the master tells such schedulers
+    /// apart by the session that they resume.
     pub scheduler: Option<SchedulerId>,
     /// The cluster that has issued the framework's id.
     pub cluster: Option<ClusterId>,
     /// Which offers the scheduler wants, and how many at a time.
     pub wants: Wants,
-    /// Where an earlier stream broke off.
+    /// The point at which an earlier event stream broke off, if the scheduler wants to continue from there.
     pub resume: Option<Resume>,
     /// What happens to the framework's tasks when their agent drains.
     pub drain_policy: DrainPolicy,
-    /// Whether the scheduler takes offers below the master's minimum.
+    /// Whether the scheduler also wants offers that are smaller than the master's minimum offer size.
     pub small_offers: bool,
-    /// Whether the scheduler wants no offers of reservations that schedulers have made.
+    /// Whether the master should keep resources that any scheduler has reserved out of this framework's offers.
     pub skips_reservations: bool,
     /// Whether this is a named framework, which the master finds or creates by its name.
     pub by_name: bool,
-    /// The latest version of the stored state that the scheduler has read or written, or `None` if it was never active.
+    /// The latest version of the framework's stored state that the scheduler has read or written. This is `None` if the
+    /// scheduler has never been the active one.
     pub state_version: Option<u64>,
 }
 
 /// Which offers a framework wants, and how many offers and updates it can take at a time.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Wants {
-    /// The roles that get no offers until the scheduler revives them.
+    /// The roles that get no offers until the scheduler sends `Revive` for them.
     pub suppressed: Vec<Role>,
     /// The offer constraints of each role. A role without an entry takes all offers.
     pub constraints: BTreeMap<Role, OfferConstraints>,
@@ -67,7 +70,7 @@ pub struct Credit {
     pub updates: u32,
 }
 
-/// The highest credit for offers and for updates. It is also the default.
+/// The highest value that each field of a `Credit` may have. It is also the default for both fields.
 pub const CREDIT_MAX: u32 = 100_000;
 
 impl Default for Credit {
@@ -88,7 +91,8 @@ pub struct Resume {
 /// An event for a scheduler, with its number in the session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NumberedEvent {
-    /// The event's number, which counts up from 1 without gaps. A heartbeat repeats the previous number.
+    /// The event's number, which counts up from 1 without gaps. A heartbeat gets no number of its own, and repeats the
+    /// number of the previous event.
     pub number: u64,
     /// The master's epoch.
     pub epoch: Epoch,
@@ -99,16 +103,18 @@ pub struct NumberedEvent {
 /// An event that a master sends to a scheduler.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// Another scheduler of the named framework is active. The master repeats this event instead of sending heartbeats.
+    /// This scheduler is on standby, because another scheduler of the same named framework is active. The master
+    /// repeats this event instead of sending heartbeats.
     Standby {
         /// The framework's id.
         framework: FrameworkId,
         /// The longest time until the next event.
         heartbeat_interval: Duration,
     },
-    /// A part of a named framework's state. All parts come directly before its first `Subscribed`.
+    /// A part of the state that the master stores for a named framework. The master sends all parts directly before the
+    /// scheduler's first `Subscribed` event.
     StoredState {
-        /// The number of writes so far.
+        /// The version of the state, which is the number of writes so far.
         version: u64,
         /// The entries of this part.
         entries: Changes,
@@ -123,14 +129,15 @@ pub enum Event {
         cluster: ClusterId,
         /// The maximum time between two heartbeats.
         heartbeat_interval: Duration,
-        /// Whether the stream continues where it broke off. If not, all earlier offers are invalid.
+        /// Whether this stream continues where the previous stream broke off. If it does not, all earlier offers are
+        /// invalid.
         resumed: bool,
         /// The master's version.
         version: String,
         /// The optional parts of the protocol that the master understands.
         capabilities: Capabilities,
     },
-    /// New offers, and the details of those that have some.
+    /// New offers, followed by further details about some of these offers.
     Offers(Vec<Offer>, Vec<OfferDetails>),
     /// Offers that are no longer valid.
     Rescinded(Vec<OfferId>),
@@ -156,13 +163,13 @@ pub enum Event {
     },
     /// Drains and maintenance of agents.
     AgentNotices(AgentNotices),
-    /// All tasks that the scheduler is asked to end.
+    /// All tasks that the master currently asks the scheduler to end.
     Release(Vec<ReleaseRequest>),
     /// Shows that the connection is alive.
     Heartbeat,
-    /// The stream ends after this.
+    /// The master closes the stream after this event.
     Closed {
-        /// The reason, on which the scheduler branches.
+        /// The reason, as a code that decides what the scheduler does next.
         reason: CloseReason,
         /// The reason, as text for users.
         message: String,
@@ -178,7 +185,7 @@ pub enum CloseReason {
     Reconnected,
     /// The framework was torn down. The scheduler must not subscribe again.
     Removed,
-    /// The scheduler read too slowly.
+    /// The scheduler read its events too slowly.
     TooSlow,
     /// The master is no longer the leader.
     LeadershipLost,
@@ -196,7 +203,7 @@ pub enum Call {
         /// How long the master withholds the declined resources.
         filters: Filters,
     },
-    /// Ends the suppression and clears the filters of these roles. An empty list means all roles.
+    /// Resumes offers for these roles, and clears their filters. An empty list means all roles.
     Revive(Vec<Role>),
     /// Stops offers for these roles. An empty list means all roles.
     Suppress(Vec<Role>),
@@ -209,14 +216,14 @@ pub enum Call {
         /// How long the tasks get to stop.
         policy: KillPolicy,
     },
-    /// Acknowledges updates, for each task up to a number.
+    /// Acknowledges status updates. For each listed task, this covers all updates up to the given sequence number.
     Acknowledge(Vec<(TaskId, u64)>),
     /// Asks for the current state of tasks.
     Reconcile {
         /// The tasks to ask about. An empty list means all tasks.
         queries: Vec<Query>,
-        /// When asking about all tasks, the answer continues after this task. Without it, the answer starts at the
-        /// first task.
+        /// The cursor for paging through all tasks: the answer starts after this task. With `None`, the answer starts
+        /// at the first task.
         after: Option<TaskId>,
     },
     /// Sends bytes to an executor.
@@ -235,7 +242,7 @@ pub enum Call {
         /// The state that the task should have.
         control: TaskControl,
     },
-    /// Ends a custom executor with its tasks.
+    /// Shuts down a custom executor and stops its tasks.
     ShutdownExecutor {
         /// The executor's agent.
         agent: AgentId,
@@ -246,7 +253,7 @@ pub enum Call {
     Reserve {
         /// The agent that has the resources.
         agent: AgentId,
-        /// The reservation. It replaces one with the same id.
+        /// The reservation. If the agent already has a reservation with the same id, this reservation replaces it.
         reservation: Box<ReservationInfo>,
     },
     /// Removes a reservation, and the data of its volumes.
@@ -256,7 +263,7 @@ pub enum Call {
         /// The reservation's id.
         reservation: ReservationId,
     },
-    /// Destroys a volume with its data.
+    /// Destroys a persistent volume and removes its data.
     DestroyVolume {
         /// The volume's agent.
         agent: AgentId,
@@ -288,25 +295,26 @@ pub enum Call {
 /// A call that accepts offers, and launches tasks on them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Accept {
-    /// The call's id. A retry with the same id gets the first answer.
+    /// The call's id. If the scheduler retries the call with the same id, the master repeats its first answer.
     pub request: RequestId,
     /// The offers and launches, grouped by agent.
     pub acceptances: Vec<Acceptance>,
-    /// Whether the master rejects all tasks if it rejects one.
+    /// Whether the master rejects all tasks of the call if it rejects any one of them.
     pub all_or_nothing: bool,
-    /// The positions of malformed tasks, which were left out when the call was decoded. They count as rejected. The
-    /// code that decoded the call adds their verdicts to the answer.
+    /// The positions of the malformed tasks that were left out when the call was decoded. These tasks count as
+    /// rejected. The code that decoded the call adds the verdicts for these tasks to the answer.
     pub malformed: BTreeSet<TaskPosition>,
 }
 
-/// The position of a task in an [`Accept`], counted before malformed tasks were left out.
+/// The position of a task in an [`Accept`]. The indexes refer to the call as it was sent, including any malformed
+/// tasks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskPosition {
     /// The index of the acceptance in the call.
     pub acceptance: usize,
-    /// The index of the launch in that acceptance.
+    /// The index of the launch within the acceptance.
     pub launch: usize,
-    /// The index of the task in that launch.
+    /// The index of the task within the launch.
     pub task: usize,
 }
 
@@ -345,11 +353,11 @@ pub enum Subject {
     },
 }
 
-/// The maximum number of tasks in one `Accept`. With more, the answer would not fit into a message.
+/// The maximum number of tasks in one `Accept`. With more tasks, the answer would not fit into a message.
 pub const ACCEPT_TASKS_MAX: usize = 5000;
 
-/// The maximum size of one `Accept` in bytes, as [`crate::weight`] estimates it. It is well below a message's limit of
-/// 4 MiB.
+/// The maximum size of one `Accept` in bytes, as [`crate::weight`] estimates the size. This is well below the limit of
+/// 4 MiB per message.
 pub const ACCEPT_BYTES_MAX: usize = 3 * 1024 * 1024;
 
 /// The master's answer to a call.
@@ -359,13 +367,15 @@ pub enum Reply {
     Verdicts(Vec<TaskVerdict>),
     /// Answers `Decline` with the number of offers that were still outstanding.
     Declined(u32),
-    /// Answers `Kill` for the tasks that the master does not know, or `Reconcile` for all tasks that it asks about.
+    /// Answers `Reconcile` with an entry for each task in the query. Also answers `Kill`, with an entry for each task
+    /// that the master does not know.
     Answers {
         /// The answers that fit into one message.
         answers: Vec<Answer>,
-        /// Whether further answers did not fit.
+        /// Whether there are further answers that did not fit into this message.
         more: bool,
-        /// For a query about all tasks, whether the master still waits for agents that may have further tasks.
+        /// Whether the list may be incomplete, because the master still waits for agents that may have further tasks.
+        /// This is only set for a query about all tasks.
         incomplete: bool,
     },
     /// Answers `SendMessage`, `ControlTask` and `ShutdownExecutor`. The value says whether the agent was connected.
@@ -387,7 +397,7 @@ pub enum Refusal {
         /// What is wrong and what would be right.
         message: String,
     },
-    /// The session is not the framework's current one.
+    /// The call belongs to a session that is no longer the framework's current session.
     #[error("session {0} is not current; subscribe again")]
     StaleSession(SessionId),
     /// Another scheduler of the framework has taken over.
@@ -423,8 +433,9 @@ pub enum Refusal {
     Ambiguous(String),
 }
 
-/// Marks a temporary conflict. It is a fixed part of the protocol, because [`Refusal`] cannot get another field, and
-/// because masters and commands before 0.6 use the same words.
+/// The end of a message that marks a conflict as temporary. This text is a fixed part of the protocol, because
+/// [`Refusal`] cannot get another field, and because masters and command-line tools older than release 0.6 use the same
+/// words.
 const TEMPORARY_MARK: &str = "; try again later";
 
 impl Refusal {
@@ -435,7 +446,7 @@ impl Refusal {
         Self::Conflict(format!("{cause}{TEMPORARY_MARK}"))
     }
 
-    /// Whether the same call may succeed later, although nobody has changed anything.
+    /// Whether repeating the same call later may succeed, even if nobody changes anything in the meantime.
     #[doc(hidden)]
     #[must_use]
     pub fn is_temporary(&self) -> bool {
@@ -443,7 +454,7 @@ impl Refusal {
     }
 }
 
-/// The message for a scheduler that another one has replaced.
+/// Returns the error message for a scheduler that was replaced by another scheduler of the same framework.
 #[must_use]
 pub fn superseded(current: u64, given: u64) -> String {
     if current == given {
@@ -455,6 +466,6 @@ pub fn superseded(current: u64, given: u64) -> String {
     format!("a scheduler with incarnation {current} has taken over; this one has {given}")
 }
 
-// This alias keeps the name of 0.2 working.
+// This alias lets code that uses the name from release 0.2 still compile.
 #[doc(hidden)]
 pub use TaskPosition as TaskPlace;

@@ -8,19 +8,21 @@ pub const STATE_BYTES_MAX: u64 = 3 << 20;
 /// The maximum length of a key, in bytes.
 pub const KEY_BYTES_MAX: usize = 256;
 
-/// The maximum size of a value, in bytes. Even a full part plus such a value fits into a message and into a log entry.
+/// The maximum size of a value, in bytes. Large writes are split into parts. The limit ensures that an almost full part
+/// plus one more value still fits into a message, and into an entry of the registry's log.
 pub const VALUE_BYTES_MAX: usize = 512 << 10;
 
-/// [`Changes::into_parts`] starts a new part once the current one has this many bytes.
+/// [`Changes::into_parts`] starts a new part once the current part has this many bytes.
 const PART_BYTES: u64 = 128 << 10;
 
-/// The bytes that each entry counts in addition to its key and value. This also bounds the number of entries.
+/// The overhead in bytes that is added to the size of each entry's key and value. Because of this overhead, the limit
+/// on the state's size also limits the number of entries.
 const ENTRY_BYTES: u64 = 32;
 
 /// How often the active scheduler of a named framework must make a call.
 pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// A standby takes over from a scheduler that has made no call for this long.
+/// If the active scheduler makes no call for this long, a standby scheduler takes over.
 pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// New values by key. `None` removes the key.
@@ -77,7 +79,7 @@ impl Entries {
         self.bytes
     }
 
-    /// The size after these changes.
+    /// The size that the state would have after these changes, in bytes.
     #[must_use]
     pub fn bytes_after(&self, changes: &Changes) -> u64 {
         let mut bytes = self.bytes;
@@ -87,7 +89,7 @@ impl Entries {
         bytes
     }
 
-    /// Sets a key, or removes it.
+    /// Sets the value of a key. If `value` is `None`, removes the key.
     pub fn set(&mut self, key: String, value: Option<Arc<[u8]>>) {
         self.bytes = self.bytes + size(&key, value.as_ref()) - size(&key, self.values.get(&key));
         match value {
@@ -96,14 +98,14 @@ impl Entries {
         };
     }
 
-    /// Makes these changes.
+    /// Applies these changes to the entries.
     pub fn apply(&mut self, changes: Changes) {
         for (key, value) in changes.0 {
             self.set(key, value);
         }
     }
 
-    /// The changes that rebuild the entries.
+    /// Returns changes that recreate all entries when they are applied to an empty state.
     #[must_use]
     pub fn to_changes(&self) -> Changes {
         Changes(self.values.iter().map(|(key, value)| (key.clone(), Some(Arc::clone(value)))).collect())

@@ -1,4 +1,5 @@
-//! Estimates the encoded size of messages in bytes, without encoding them twice. The estimates bound batches and queues.
+//! Estimates the encoded size of messages in bytes, without encoding the messages. The estimates are used to limit the
+//! size of batches and queues.
 
 use crate::{
     AgentInfo, Attributes, Labels, Offer, Resources, TaskInfo, TaskStatus,
@@ -18,8 +19,8 @@ use crate::{
 /// The bytes to add for the fields that are not measured, such as ids, numbers and tags.
 pub const BASE: usize = 64;
 
-/// The maximum estimated size of a batch in one message. A single item may be larger. The limit leaves a margin for
-/// wrong estimates, so that messages stay below 1 MiB.
+/// The maximum estimated size of a batch in one message. A single item may be larger, and is then sent alone. The limit
+/// leaves a margin for wrong estimates, so that messages stay below 1 MiB.
 pub const BATCH_MAX: usize = 512 * 1024;
 
 /// The estimated size of a range, which has two numbers.
@@ -28,7 +29,7 @@ const RANGE: usize = 24;
 /// The estimated size of a resource, without its ranges or set items.
 const RESOURCE: usize = 2 * BASE;
 
-/// The estimated size of one of an agent's totals, which has a name and a number.
+/// The estimated size of one entry in an agent's total resources. Such an entry has only a name and a number.
 const TOTAL: usize = 32;
 
 /// A value whose encoded size can be estimated.
@@ -87,7 +88,8 @@ impl Weigh for crate::demand::OfferDetails {
 
 impl Weigh for Offer {
     fn weight(&self) -> usize {
-        // An agent's totals are smaller than other resources, because they have no reservations or volumes.
+        // The entries of an agent's total resources have no reservations or volumes, so each entry is smaller than the
+        // estimate for an ordinary resource.
         let totals = self.agent_info.resources.weight() - (RESOURCE - TOTAL) * self.agent_info.resources.iter().len();
         4 * BASE + self.agent_info.weight() + totals + self.resources.weight()
     }
@@ -254,7 +256,8 @@ fn texts<'a>(texts: impl IntoIterator<Item = &'a String>) -> usize {
     texts.into_iter().map(|text| text.len() + 2).sum()
 }
 
-/// Limits a message for people to about `max` bytes. Such messages quote input of any size, so the middle is cut out.
+/// Shortens a message for users to about `max` bytes by cutting out the middle. This is needed because such messages
+/// may quote input of any size.
 #[must_use]
 pub fn shortened(text: String, max: usize) -> String {
     if text.len() <= max {
@@ -276,7 +279,7 @@ pub fn batches<T: Weigh>(items: impl IntoIterator<Item = T>, max: usize) -> Vec<
     batches_by(items, max, Weigh::weight)
 }
 
-/// Like [`batches`], with another measure of weight.
+/// Like [`batches`], but the function `weigh` estimates the size of each item.
 pub fn batches_by<T>(items: impl IntoIterator<Item = T>, max: usize, weigh: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let mut batches: Vec<Vec<T>> = Vec::new();
     let mut weight = 0;

@@ -10,7 +10,7 @@ use crate::Role;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("needs {needed}, has {available}")]
 pub struct Insufficient {
-    /// The requested amount of the first resource that is short.
+    /// The requested amount of the first resource of which too little is available.
     pub needed: Resources,
     /// The available amount of that resource, as text.
     pub available: String,
@@ -68,7 +68,7 @@ impl Resources {
         )
     }
 
-    /// The scalars by name.
+    /// The total of each scalar resource, by resource name.
     #[must_use]
     pub fn quantities(&self) -> Quantities {
         let mut quantities = Quantities::default();
@@ -91,8 +91,8 @@ impl Resources {
         Self(self.0.iter().filter(|resource| resource.kind.reservation.is_none()).cloned().collect())
     }
 
-    /// The resources as the agent has registered them. This strips volumes and the reservations that were made at run
-    /// time, which only the master tracks.
+    /// Returns these resources in the form in which the agent has registered them. This removes the marks of persistent
+    /// volumes and dynamic reservations, because only the master tracks those. The amounts stay the same.
     #[must_use]
     pub fn as_registered(&self) -> Self {
         let is_registered = |kind: &Kind| {
@@ -155,7 +155,7 @@ impl Resources {
     /// Subtracts all of `other`.
     ///
     /// # Errors
-    /// Names the first resource that is short. In that case, nothing is subtracted.
+    /// The error names the first resource of which too little is available. In that case, nothing is subtracted.
     pub fn subtract(&mut self, other: &Self) -> Result<(), Insufficient> {
         if let Some(missing) = other.0.iter().find(|resource| !self.contains_resource(resource)) {
             return Err(self.insufficient(missing));
@@ -172,7 +172,7 @@ impl Resources {
         Some(Resource { kind: wanted.kind.clone(), value }).filter(|taken| !taken.value.is_empty())
     }
 
-    /// The resources that are not in `other`. It is no error if `other` has more.
+    /// Returns these resources minus `other`. If `other` has more of a resource, the result has none of that resource.
     #[must_use]
     pub fn minus(&self, other: &Self) -> Self {
         if self.0.is_copy_of(&other.0) {
@@ -198,8 +198,8 @@ impl Resources {
         }
     }
 
-    /// Returns a copy in which the unreserved scalars of each name add up to at most their limit. Reserved resources
-    /// stay unchanged.
+    /// Returns a copy in which each unreserved scalar resource is reduced to at most its entry in `limits`. Reserved
+    /// resources stay unchanged.
     #[must_use]
     pub fn shrunk_to(&self, limits: &Limits) -> Self {
         if limits.iter().all(|(name, bound)| self.scalar(name) <= *bound) {
@@ -244,7 +244,8 @@ impl FromIterator<Resource> for Resources {
     }
 }
 
-/// Returns the index of the resource's kind in the list, or else the index at which to insert it.
+/// Returns `Ok` with the index of the entry that has the same kind as `resource`. If there is no such entry, returns
+/// `Err` with the index at which to insert the resource.
 fn position(list: &[Resource], resource: &Resource) -> Result<usize, usize> {
     list.binary_search_by(|mine| {
         mine.kind.cmp(&resource.kind).then_with(|| discriminant(&mine.value).cmp(&discriminant(&resource.value)))

@@ -1,9 +1,11 @@
-//! Upper bounds on resources, by name. Unlike [`Quantities`], they tell zero apart from a missing entry.
+//! Upper bounds on resources, by resource name. A bound of zero differs from a missing bound, whereas [`Quantities`]
+//! treats zero and missing alike.
 
 use super::{Quantities, ResourceName, Scalar};
 use std::fmt;
 
-/// The maximum amounts of some resources. The list is sorted, and has each name once. Other names are unlimited.
+/// The maximum amounts of some resources. The list is sorted by resource name, and has each name once. A resource that
+/// is not listed is unlimited.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Limits(Vec<(ResourceName, Scalar)>);
 
@@ -19,18 +21,18 @@ impl Limits {
         self.0.is_empty()
     }
 
-    /// The bound of this name.
+    /// The bound for the resource with this name, or `None` if that resource is unlimited.
     #[must_use]
     pub fn get(&self, name: &ResourceName) -> Option<Scalar> {
         self.position(name).ok().map(|index| self.0[index].1)
     }
 
-    /// The bound of this name, as a mutable reference.
+    /// The bound for the resource with this name, as a mutable reference.
     pub fn get_mut(&mut self, name: &ResourceName) -> Option<&mut Scalar> {
         self.position(name).ok().map(|index| &mut self.0[index].1)
     }
 
-    /// Sets the bound of this name, unless it already has a lower one.
+    /// Sets the bound for the resource with this name, unless the existing bound is lower.
     pub fn tighten(&mut self, name: &ResourceName, bound: Scalar) {
         match self.position(name) {
             Ok(index) => self.0[index].1 = self.0[index].1.min(bound),

@@ -56,7 +56,7 @@ pub enum Value {
 pub struct Reservation {
     /// The role that may use the resources.
     pub role: Role,
-    /// The id of a reservation that was made at run time. A reservation from the agent's flags has no id.
+    /// The id of a dynamic reservation. A static reservation, which comes from the agent's flags, has no id.
     pub id: Option<ReservationId>,
 }
 
@@ -65,9 +65,9 @@ pub struct Reservation {
 pub struct Kind {
     /// The resource's name, such as `cpus`.
     pub name: ResourceName,
-    /// The resource's reservation. Without one, every role may use the resource.
+    /// The resource's reservation. With `None`, every role may use the resource.
     pub reservation: Option<Box<Reservation>>,
-    /// The id of the persistent volume, if the resource is the disk space of one.
+    /// The id of the persistent volume, if the resource is the disk space of a persistent volume.
     pub volume: Option<VolumeId>,
     /// Whether the resource may be taken back at any time.
     pub revocable: bool,
@@ -88,7 +88,7 @@ pub struct Resource {
 pub struct Resources(shared::Shared);
 
 impl ResourceName {
-    /// The resource of this name.
+    /// Creates a resource name from its text.
     #[must_use]
     pub fn new(name: &str) -> Self {
         match name {
@@ -114,8 +114,8 @@ impl ResourceName {
         }
     }
 
-    /// The predefined name of which this custom name is probably a misspelling, such as `cpus` for `cpu`, or `mem` for
-    /// `Memory`.
+    /// If this custom name looks like a misspelling of a predefined name, returns the predefined name. For example,
+    /// `cpu` gives `cpus`, and `Memory` gives `mem`.
     #[must_use]
     pub fn probably_meant(&self) -> Option<Self> {
         let Self::Custom(name) = self else { return None };
@@ -149,14 +149,14 @@ impl Value {
 }
 
 impl Kind {
-    /// The kind with this name that is unreserved, is not a volume, and is not revocable.
+    /// Creates the kind for an ordinary resource with this name: unreserved, not a volume, and not revocable.
     #[must_use]
     pub fn plain(name: ResourceName) -> Self {
         Self { name, reservation: None, volume: None, revocable: false }
     }
 
-    /// The kind as the agent has registered it. This strips a volume, and a reservation that was made at run time,
-    /// which only the master tracks.
+    /// Returns this kind in the form in which the agent has registered it. This removes any persistent volume and any
+    /// dynamic reservation, because only the master tracks those.
     #[must_use]
     pub fn as_registered(&self) -> Self {
         let reservation = self.reservation.clone().filter(|reservation| reservation.id.is_none());

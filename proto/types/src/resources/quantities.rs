@@ -1,4 +1,4 @@
-//! Plain sums by name, for shares, quotas and minimums.
+//! Plain sums of scalar resources by name. They are used for shares, quotas and minimum offer sizes.
 
 use super::{Resource, ResourceName, Resources, Scalar, Value, sums::place};
 use std::{fmt, sync::Arc};
@@ -6,8 +6,8 @@ use std::{fmt, sync::Arc};
 /// Amounts by resource name, regardless of reservations. Iteration is sorted by name, and skips zero amounts.
 #[derive(PartialEq, Eq, Hash)]
 pub struct Quantities {
-    /// The amounts of cpus, mem, disk and gpus. They have fixed slots even if they are zero, because every offer
-    /// changes many sums.
+    /// The amounts of cpus, mem, disk and gpus. These four have fixed slots, even if they are zero. That makes updates
+    /// fast, which matters because every offer changes many `Quantities`.
     usual: [(ResourceName, Scalar); 4],
     /// The amounts of all other names, sorted and without zeroes. An empty list is stored as `None`.
     others: Option<Arc<Vec<(ResourceName, Scalar)>>>,
@@ -84,8 +84,9 @@ impl Quantities {
         self.combine(resources, is_unreserved, Scalar::saturating_sub);
     }
 
-    /// Combines each amount with the scalars of the same name that `counts` accepts. `counts` must accept every
-    /// unreserved resource, because the fast path does not call it.
+    /// Updates each amount by calling `combine` with the scalar of the same name in `resources`. A resource is skipped
+    /// if `counts` returns false for it. `counts` must return true for every unreserved resource, because the fast path
+    /// for unreserved resources does not call `counts`.
     #[inline]
     fn combine(
         &mut self,
@@ -138,7 +139,7 @@ impl Quantities {
         self.iter().map(|(name, amount)| (name.clone(), Scalar::from_milli(times(*amount)))).collect()
     }
 
-    /// Whether none of the amounts exceeds that of `other`.
+    /// Whether each amount is at most the amount with the same name in `other`.
     #[must_use]
     pub fn fits_in(&self, other: &Self) -> bool {
         self.iter().all(|(name, amount)| *amount <= other.get(name))
@@ -180,7 +181,7 @@ impl Default for Quantities {
 }
 
 impl Clone for Quantities {
-    /// This is faster than a derived `clone`, because it does not have to clone the predefined names.
+    /// This is faster than a derived `clone`, because it does not have to clone the predefined resource names.
     #[inline]
     fn clone(&self) -> Self {
         Self::new(self.usual.each_ref().map(|(_, amount)| *amount), self.others.clone())

@@ -12,7 +12,7 @@ pub struct Ranges(Vec<(u64, u64)>);
 pub struct InvalidRange(pub u64, pub u64);
 
 impl Ranges {
-    /// The numbers in all of `ranges`, which may overlap and stand in any order.
+    /// Creates the union of `ranges`. The ranges may overlap, and may come in any order.
     ///
     /// # Errors
     /// A range that ends before it starts.

@@ -9,7 +9,7 @@ pub enum InvalidName {
     /// The name breaks a rule that also holds for ids.
     #[error(transparent)]
     Id(#[from] InvalidId),
-    /// The name has a character that the text form of resources uses.
+    /// The name contains a character that is a delimiter in the text form of resources.
     #[error("contains {0:?}; brackets, ';', ':' and spaces are not allowed")]
     Character(char),
 }
@@ -26,8 +26,8 @@ pub fn validate_name(text: &str) -> Result<(), InvalidName> {
     }
 }
 
-/// Whether a text may be an item of a set. It must not be empty, have spaces at its ends, or contain control characters
-/// or the delimiters of the text form.
+/// Whether a text may be an item of a set resource. An item must not be empty, and must not begin or end with a space.
+/// It must not contain control characters, commas, semicolons or braces.
 #[must_use]
 pub fn is_item(text: &str) -> bool {
     !text.is_empty()
@@ -44,8 +44,8 @@ impl Ranges {
 }
 
 impl ResourceName {
-    /// Explains why an amount of this resource must be a mistake. For example, a client that gives MiB where
-    /// thousandths are expected asks for a tiny amount.
+    /// Returns an explanation if this amount of the resource must be a mistake. For example, a client that sends MiB in
+    /// a field that expects thousandths of a MiB ends up asking for less than 1 MiB.
     #[must_use]
     pub fn mistaken(&self, amount: Scalar) -> Option<String> {
         let milli = amount.milli();
@@ -63,7 +63,7 @@ impl ResourceName {
 }
 
 impl Resources {
-    /// Explains the first mistaken amount, see [`ResourceName::mistaken`].
+    /// Returns an explanation for the first amount that must be a mistake. See [`ResourceName::mistaken`].
     #[must_use]
     pub fn mistaken(&self) -> Option<String> {
         self.iter().find_map(|resource| match resource.value {

@@ -19,8 +19,8 @@ pub struct InvalidScalar(pub String);
 impl Scalar {
     /// The amount zero.
     pub const ZERO: Self = Self(0);
-    /// The largest amount of one resource. The sum of 65,535 such amounts still fits, so sums over a cluster do not
-    /// overflow.
+    /// The largest amount of one resource. The sum of 65,535 such amounts still fits into a `u64`, so sums over a
+    /// cluster do not overflow.
     pub const MAX: Self = Self(1 << 48);
 
     /// Creates an amount from thousandths, capped at [`Scalar::MAX`].

@@ -1,4 +1,4 @@
-//! The list inside [`super::Resources`]. Copies share it until one of them changes.
+//! The list inside [`super::Resources`]. Clones share one list in memory until one of the clones is changed.
 
 use super::{Resource, sums::Sums};
 use std::{
@@ -8,8 +8,8 @@ use std::{
     sync::Arc,
 };
 
-/// A list that is copied on write. The same resources are often in an agent's accounting, an offer, an event and a
-/// filter.
+/// A list of resources that is copied on write. This saves copies, because the same resources often appear in an
+/// agent's accounting, an offer, an event and a filter.
 #[derive(Clone, Default)]
 pub(super) struct Shared(Option<Arc<List>>);
 
@@ -42,7 +42,7 @@ impl Shared {
         self.0.as_deref().map_or(Some(&Sums::EMPTY), |list| list.sums.as_ref())
     }
 
-    /// Whether both use the same memory, so that they are equal without a comparison.
+    /// Whether both lists share the same memory. If they do, they are equal, and their entries need not be compared.
     #[inline]
     pub(super) fn is_copy_of(&self, other: &Self) -> bool {
         self.0.as_ref().map(Arc::as_ptr) == other.0.as_ref().map(Arc::as_ptr)

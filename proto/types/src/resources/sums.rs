@@ -1,5 +1,5 @@
-//! Cached sums for resources that are all predefined and unreserved. Every offer and task changes many totals, and
-//! these sums save a pass over the list for each.
+//! Cached sums for a list of resources that are all predefined and unreserved. Every offer and every task changes many
+//! totals. With the cached sums, updating a total needs no pass over the list.
 
 use super::{Resource, ResourceName, Scalar, Value};
 
@@ -8,7 +8,7 @@ use super::{Resource, ResourceName, Scalar, Value};
 pub(crate) struct Sums {
     /// The scalar amounts, indexed by [`place`].
     pub(super) amounts: [Scalar; 4],
-    /// How many ranges the ports have.
+    /// The number of port ranges in the list.
     pub(crate) ranges: usize,
 }
 
@@ -27,8 +27,8 @@ pub(super) fn place(name: &ResourceName) -> Option<usize> {
 impl Sums {
     pub(super) const EMPTY: Self = Self { amounts: [Scalar::ZERO; 4], ranges: 0 };
 
-    /// Computes the sums, or returns `None` at the first reserved or custom resource. A long list therefore costs no
-    /// more than a short one.
+    /// Computes the sums. Returns `None` as soon as it meets a reserved or custom resource. Only such resources make a
+    /// list long, so a long list takes no more time than a short list.
     pub(super) fn of(resources: &[Resource]) -> Option<Self> {
         let mut sums = Self::EMPTY;
         for Resource { kind, value } in resources {

@@ -3,20 +3,22 @@
 use crate::{KillPolicy, TaskId};
 use std::time::Duration;
 
-/// The complete state that a task of the built-in executor should have.
+/// A message that changes a running task of the built-in executor. It carries the complete state that the task should
+/// have, not only the change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskControl {
     /// The task.
     pub task: TaskId,
-    /// The control's number. Messages may be lost, repeated or late, so the highest number wins.
+    /// The message's number. Messages may be lost, repeated or late, so the message with the highest number wins.
     pub number: u32,
-    /// The task's time limit in seconds from its start, or `None` for unlimited. It replaces the limit of the launch.
+    /// The task's time limit in seconds, counted from the task's start, or `None` for unlimited. This replaces the time
+    /// limit with which the task was launched.
     pub time_limit_seconds: Option<u64>,
     /// Whether the task's processes are suspended.
     pub is_suspended: bool,
     /// How to preempt the task, or `None` if it may keep running.
     pub preemption: Option<PreemptionSignal>,
-    /// Whether the agent drops the successors that still wait behind the task.
+    /// Whether the agent drops the task's successors, which are the tasks that are queued to run after it.
     pub drops_successors: bool,
 }
 
@@ -30,7 +32,7 @@ pub struct PreemptionSignal {
 }
 
 impl TaskControl {
-    /// The file in a task's sandbox that has the text of the latest control.
+    /// The name of the file in a task's sandbox that holds the latest `TaskControl` as text.
     pub const FILE: &str = ".proffer-control";
 }
 
@@ -38,7 +40,8 @@ impl PreemptionSignal {
     /// The number of SIGTERM.
     pub const TERM: i32 = 15;
 
-    /// The kill policy for this preemption. If the signal is not SIGTERM, a normal kill follows after the grace period.
+    /// The kill policy for this preemption. If the signal is SIGTERM, SIGKILL follows after `grace_seconds`. For any
+    /// other signal, a normal kill starts after `grace_seconds`.
     #[must_use]
     pub const fn kill_policy(self) -> KillPolicy {
         let grace = Some(Duration::from_secs(self.grace_seconds));

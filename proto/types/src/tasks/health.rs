@@ -16,7 +16,8 @@ pub struct HealthCheck {
     /// Failures do not count for this long after the task's start, unless the task has already been healthy. Mesos's
     /// default is 10 s.
     pub grace_period: Duration,
-    /// The task is killed after this many failures in a row. With 0, its health is only reported. Mesos's default is 3.
+    /// The task is killed after this many failures in a row. With 0, the task is never killed, and its health is only
+    /// reported. Mesos's default is 3.
     pub consecutive_failures: u32,
 }
 
@@ -55,7 +56,7 @@ pub enum Probe {
     },
 }
 
-/// Whether a check can send this text as its header `Host`: a host name without a port.
+/// Whether an HTTP health check can send this text in its `Host` header. The text must be a host name without a port.
 #[must_use]
 pub fn is_host_name(text: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');

@@ -2,17 +2,19 @@
 
 use crate::TaskStatus;
 
-/// The SDK exports [`TaskStatus`], which cannot gain a field. This label exists only in memory, and is never sent.
+/// The label in which a [`TaskStatus`] stores the container's exact image. A new field is not possible, because the SDK
+/// exports the struct. The label exists only in memory, and is never sent.
 const LABEL: &str = "proffer.resolved_image";
 
-/// The image that a tag meant on one agent.
+/// The exact image to which one agent has resolved a tag.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ResolvedImage {
-    /// The engine's id of the image.
+    /// The id that the agent's Docker engine has for the image.
     pub id: String,
-    /// The image's digest in the tag's repository, or `None` if the image did not come from there.
+    /// The image's digest in the repository that the tag names, or `None` if the image was not pulled from that
+    /// repository.
     pub digest: Option<String>,
-    /// A hash of the image's layers and settings, if it is known. It is the same in every kind of image store.
+    /// A hash of the image's layers and settings, if it is known. The hash is the same in every kind of image store.
     pub content: Option<String>,
     /// The image's `USER`, if it is known. It is `root` for an image that names no user.
     pub user: Option<String>,
@@ -24,14 +26,15 @@ impl ResolvedImage {
     /// The maximum number of paths in [`Self::volumes`].
     pub const VOLUMES_MAX: usize = 16;
 
-    /// Whether a user or a path is short and plain enough to be reported.
+    /// Whether an image's user or volume path may appear in a status update. The text must have 1 to 255 bytes, and no
+    /// control characters.
     #[must_use]
     pub fn is_reportable(text: &str) -> bool {
         (1..=255).contains(&text.len()) && !text.chars().any(char::is_control)
     }
 
-    /// Whether both describe the same image. Ids alone do not decide that, because they differ between platforms and
-    /// image stores.
+    /// Whether `self` and `other` describe the same image. Comparing the ids is not enough, because the same image has
+    /// different ids on different platforms and in different image stores.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         let agree = |mine: &Option<String>, theirs: &Option<String>| mine.is_some() && mine == theirs;

@@ -3,16 +3,16 @@
 use crate::{TaskInfo, old_forms, task::Command};
 use std::{fmt, num::NonZeroU32, str::FromStr};
 
-/// The variable that is the old form of [`TaskInfo::private_ipc`]: `MIB` or `MIB:NAME`.
+/// The environment variable that earlier releases used for [`TaskInfo::private_ipc`]. Its value is `MIB` or `MIB:NAME`.
 pub const PRIVATE_IPC: &str = "PROFFER_PRIVATE_IPC";
 
-/// An IPC namespace and a `/dev/shm` apart from those of the agent's machine.
+/// An IPC namespace and a `/dev/shm` that are separate from those of the agent's machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PrivateIpc {
     /// The size of `/dev/shm` in MiB.
     pub shm_size: u32,
-    /// Tasks of one framework on one agent share the namespace if they use the same name. A task without a name has its
-    /// own.
+    /// Tasks of one framework on one agent share the namespace if they use the same name. A task without a name gets a
+    /// namespace of its own.
     pub name: Option<String>,
 }
 
@@ -24,7 +24,7 @@ pub struct InvalidIpc {
 }
 
 impl PrivateIpc {
-    /// Adds this request to the command of a task.
+    /// Requests this namespace for a task, by setting an environment variable in the task's command.
     pub fn add_to(&self, command: &mut Command) {
         command.environment.insert(PRIVATE_IPC.to_owned(), self.to_string());
     }

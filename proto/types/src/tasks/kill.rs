@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-/// How long a task gets to stop. If a kill leaves a field unset, the task's own policy applies, and then the agent's
-/// default.
+/// How long a task gets to stop. If a kill request leaves a field unset, the value comes from the task's own policy. If
+/// that is unset too, the agent's default applies.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KillPolicy {
-    /// The time between the kill and SIGTERM. The task is KILLING but keeps serving, so that load balancers can take it
-    /// out of use. The default is zero.
+    /// The time between the kill request and SIGTERM. During this time, the task is KILLING but keeps serving, so that
+    /// load balancers can stop sending it traffic. The default is zero.
     pub drain: Option<Duration>,
     /// The time between SIGTERM and SIGKILL. The default is the agent's `--kill-grace`, usually 5 s.
     pub grace: Option<Duration>,

@@ -3,7 +3,7 @@
 use crate::{ResourceName, Scalar, TaskInfo, old_forms};
 use std::{fmt, str::FromStr};
 
-/// The label that is the old form of [`TaskInfo::limits`], such as `cpus:2;mem:unlimited`.
+/// The label that earlier releases used for [`TaskInfo::limits`]. Its value looks like `cpus:2;mem:unlimited`.
 pub const LIMITS: &str = "proffer.limits";
 
 /// The most that a task may use of one resource.
@@ -12,17 +12,18 @@ pub const LIMITS: &str = "proffer.limits";
 pub enum Limit {
     /// This many cpus, or this many MiB of memory.
     Amount(Scalar),
-    /// The task may use all that is idle on the machine.
+    /// The task may use as much of the resource as is idle on the machine.
     Unlimited,
 }
 
-/// The limits of a task. Offers and quotas count only its resources.
+/// The most CPU and memory that a task may use. Offers and quotas ignore these limits, and count only the resources
+/// that the task requests.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ResourceLimits {
-    /// The limit on cpus. Without one, the task may use all idle cpus.
+    /// The limit on cpus. With `None`, the task may use all idle cpus.
     pub cpus: Option<Limit>,
-    /// The limit on memory. Without one, the task's requested `mem` is its limit.
+    /// The limit on memory. With `None`, the task may use only the `mem` that it requests.
     pub mem: Option<Limit>,
 }
 
@@ -33,7 +34,7 @@ pub enum InvalidLimits {
     /// The text is malformed.
     #[error("{0:?} is not of the form cpus:2;mem:unlimited, with amounts above 0")]
     Malformed(String),
-    /// A limit is below the task's resources, or below 1 MiB.
+    /// A limit is lower than the amount that the task requests, or the memory limit is below 1 MiB.
     #[error("the limit of {name} is {limit}, but the task needs {least}; raise the limit")]
     TooLow {
         /// The resource's name, `cpus` or `mem`.
@@ -78,7 +79,7 @@ impl ResourceLimits {
         self.cpus.is_none() && self.mem.is_none()
     }
 
-    /// Compares the limits with what a task requests.
+    /// Checks that the limits are not below the cpus and memory that a task requests.
     ///
     /// # Errors
     /// A limit is too low.
@@ -130,7 +131,7 @@ impl fmt::Display for ResourceLimits {
 }
 
 impl TaskInfo {
-    /// How much the task may use above its resources.
+    /// The task's CPU and memory limits, which may be higher than the resources that the task requests.
     ///
     /// # Errors
     /// The task's label [`LIMITS`] is malformed, or a limit is below the task's resources.
@@ -146,21 +147,22 @@ impl TaskInfo {
         self.options.limits = limits;
     }
 
-    /// The most cpus that the task may use, or `None` if it may use all idle ones. Invalid limits count as absent.
+    /// The most cpus that the task may use, or `None` if the task may use all idle cpus. Invalid limits are ignored.
     #[must_use]
     pub fn cpu_limit(&self) -> Option<Scalar> {
         self.limits().ok()?.cpus?.amount()
     }
 
-    /// The most MiB that the task may use, or `None` if that is unlimited. The default is its requested `mem`.
+    /// The most memory that the task may use in MiB, or `None` for unlimited. The default is the `mem` that the task
+    /// requests.
     #[must_use]
     pub fn memory_limit(&self) -> Option<Scalar> {
         let requested = Limit::Amount(self.resources.scalar(&ResourceName::Mem));
         self.limits().unwrap_or_default().mem.unwrap_or(requested).amount().filter(|amount| *amount > Scalar::ZERO)
     }
 
-    /// Whether the task's limits allow more memory than it requests. Such tasks are killed first if the machine's
-    /// memory is full.
+    /// Whether the task's memory limit is higher than its requested memory. Such tasks are killed first if the machine
+    /// runs out of memory.
     #[must_use]
     pub fn may_exceed_memory(&self) -> bool {
         let limit = self.limits().unwrap_or_default().mem;

@@ -1,12 +1,13 @@
-//! The Unix ids and the umask that a task inherits from its submitter's login.
+//! The Unix ids and the umask that a task inherits from the login session of the user who submitted it.
 
-/// The login from which a task was submitted. `Login` in `proto/v1/types.proto` describes its effect.
+/// The login session from which a task was submitted. `Login` in `proto/v1/types.proto` describes how these values
+/// affect the task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Login {
     /// The submitter's Unix id.
     pub uid: u32,
-    /// The group that the submitter has chosen instead of the account's own.
+    /// The group that the submitter has chosen instead of the primary group of the Unix account, if any.
     pub gid: Option<u32>,
     /// The submitter's umask.
     pub umask: u32,

@@ -2,11 +2,12 @@
 
 use crate::{TaskInfo, TaskStatus};
 
-/// The variable that is the old form of [`TaskInfo::exclusive_cores`].
+/// The environment variable that earlier releases used for [`TaskInfo::exclusive_cores`].
 pub const EXCLUSIVE_CORES: &str = "PROFFER_EXCLUSIVE_CORES";
-/// The variable in which the agent lists a task's exclusive cores, such as `2,3`. It is not set if the task got none.
+/// The environment variable in which the agent lists a task's exclusive cores, such as `2,3`. The variable is not set
+/// if the task got no exclusive cores.
 pub const CORES: &str = "PROFFER_CORES";
-/// The variable that is the old form of [`TaskInfo::reports_usage`].
+/// The environment variable that earlier releases used for [`TaskInfo::reports_usage`].
 pub const REPORT_USAGE: &str = "PROFFER_REPORT_USAGE";
 
 /// Label with the CPU time in user mode, in milliseconds.
@@ -47,10 +48,10 @@ impl TaskInfo {
         list.and_then(|list| list.split(',').map(|core| core.parse().ok()).collect()).unwrap_or_default()
     }
 
-    /// Sets [`Self::assigned_cores`]. This is for agents, which replace whatever a framework has set.
+    /// Sets [`Self::assigned_cores`]. Only agents call this. It overwrites any value that the framework has set.
     pub fn set_assigned_cores(&mut self, cores: &[u32]) {
         if cores.is_empty() {
-            // A job may have inherited the variable from the job that submitted it.
+            // Remove any stale value. A job may have inherited the variable from another job that submitted it.
             self.command.environment.remove(CORES);
         } else {
             self.command.environment.insert(CORES.to_owned(), core_list(cores));
@@ -65,8 +66,8 @@ impl TaskInfo {
 }
 
 impl TaskStatus {
-    /// The task's total usage. Only the terminal update has it, and only if the task requested it and it could be
-    /// measured.
+    /// The total CPU time and peak memory of the task. Only the terminal update has these values, and only if the task
+    /// requested them and they could be measured.
     #[must_use]
     pub fn usage(&self) -> Option<Usage> {
         let number = |label: &str| self.labels.get(label)?.parse::<u64>().ok();

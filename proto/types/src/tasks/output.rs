@@ -2,8 +2,8 @@
 
 use crate::{TaskInfo, old_forms};
 
-/// The variable that is the old form of [`TaskInfo::keep_output_mib`]. Agents also use it to give their executors the
-/// default for tasks without a limit.
+/// The environment variable that earlier releases used for [`TaskInfo::keep_output_mib`]. An agent also sets this
+/// variable for its executors, as the default for tasks that have no limit of their own.
 pub const KEEP_OUTPUT: &str = "PROFFER_KEEP_OUTPUT";
 
 /// The value of [`KEEP_OUTPUT`] is malformed.
@@ -25,7 +25,8 @@ pub fn parse_limit(text: &str) -> Result<u32, InvalidOutputLimit> {
 }
 
 impl TaskInfo {
-    /// How many MiB the agent keeps of each of stdout and stderr. If it is `None`, the agent's setting applies.
+    /// How many MiB of the task's stdout the agent keeps. The same limit applies separately to stderr. With `None`, the
+    /// agent's setting applies.
     ///
     /// # Errors
     /// The task has a malformed [`KEEP_OUTPUT`].

@@ -1,26 +1,28 @@
-//! Small outputs that travel with a task's terminal update, so that its scheduler need not fetch them.
+//! A small output travels in the task's terminal update, so that the scheduler need not fetch it from the sandbox.
 
 use crate::{TaskInfo, TaskStatus};
 
-/// The detail of a task's end that says how many lines of its output are standard output. Standard error follows.
+/// The key of a detail in the history event that stores a task's last lines of output. The detail says how many of
+/// these lines come from stdout. The remaining lines come from stderr.
 pub const STDOUT_LINES: &str = "stdout_lines";
 
-/// The label that is the old form of [`TaskInfo::reports_output`].
+/// The label that earlier releases used for [`TaskInfo::reports_output`].
 pub const REPORT_OUTPUT: &str = "proffer.report_output";
 
-/// The label that holds [`TaskStatus::output`] in memory, because `TaskStatus` belongs to the SDK and cannot gain a
-/// field. Its empty name cannot collide with a label on the wire. It is never sent, because masters of 0.2 would show
-/// it in lists.
+/// The label that holds [`TaskStatus::output`] in memory. A new field is not possible, because the SDK exports
+/// `TaskStatus`. The label's name is empty, so it cannot collide with a label that arrives in a message. The label is
+/// never sent, because masters of release 0.2 would show it in lists.
 const OUTPUT: &str = "";
 
-/// Separates stdout from stderr in the label [`OUTPUT`]. Each byte is stored as the character with the same number, so
-/// this character cannot occur in them.
+/// Separates stdout from stderr in the label [`OUTPUT`]. The label stores each byte of output as the character with the
+/// same number, from 0 to 255, so this separator cannot occur in the output.
 const SEPARATOR: char = '\u{100}';
 
 /// The label [`OUTPUT`] ends with this character if [`TaskOutput::has_files`] is set.
 const HAS_FILES: char = '\u{101}';
 
-/// Whether this entry of a sandbox counts for [`TaskOutput::has_files`]. Proffer's own entries do not.
+/// Whether an entry of a sandbox with this name counts for [`TaskOutput::has_files`]. Hidden entries and the output
+/// files that Proffer creates do not count.
 #[must_use]
 pub fn is_file_of_task(name: &str) -> bool {
     let rotated = name.rsplit_once('.').filter(|(_, number)| number.parse::<u32>().is_ok());
@@ -36,12 +38,12 @@ pub struct TaskOutput {
     pub stdout: Vec<u8>,
     /// The task's standard error.
     pub stderr: Vec<u8>,
-    /// Whether the task's sandbox has any files besides its output and hidden files.
+    /// Whether the task's sandbox has any files other than stdout, stderr and hidden files.
     pub has_files: bool,
 }
 
 impl TaskOutput {
-    /// The maximum size of both outputs together in an update, in bytes.
+    /// The maximum combined size of stdout and stderr that a status update can carry, in bytes.
     pub const BYTES_MAX: usize = 16 * 1024;
 
     /// Creates an output from its two parts.
@@ -85,9 +87,9 @@ impl TaskInfo {
 impl TaskStatus {
     /// The task's complete output, in the terminal update of a task that requested it.
     ///
-    /// If it is `None`, read the output from the sandbox. That happens if the output is larger than
-    /// [`TaskOutput::BYTES_MAX`], if the update was delayed or sent again, or if the executor, the agent or the master
-    /// is older than 0.3.
+    /// If this returns `None`, read the output from the sandbox. An update lacks the output if the output is larger
+    /// than [`TaskOutput::BYTES_MAX`], if the update was delayed or resent, or if the executor, the agent or the master
+    /// is older than release 0.3.
     #[must_use]
     pub fn output(&self) -> Option<TaskOutput> {
         TaskOutput::from_label(self.labels.get(OUTPUT)?)

@@ -2,13 +2,13 @@
 
 use crate::task::{Command, Uri};
 
-/// The prefix of a [`Uri`] value that holds a secret as hexadecimal digits. On the wire, the secret has its own field,
-/// but `Uri` belongs to the SDK and cannot gain one.
+/// The prefix of a [`Uri`] value that holds a secret as hexadecimal digits. Protocol messages have a separate field for
+/// the secret, but `Uri` cannot gain such a field, because the SDK exports the struct.
 const SCHEME: &str = "secret:";
 
 impl Uri {
-    /// A secret file at a path in the sandbox, or at an absolute path. The agent keeps it outside the sandbox, and
-    /// removes it when the task has ended.
+    /// Creates a secret file that the task sees at `path`, which is absolute or relative to the sandbox. The agent
+    /// stores the content outside the sandbox, and removes the content when the task has ended.
     #[must_use]
     pub fn secret(path: impl Into<String>, content: &[u8]) -> Self {
         let digits = content.iter().flat_map(|byte| [byte >> 4, byte & 15]);
@@ -32,7 +32,7 @@ impl Uri {
 }
 
 impl Command {
-    /// The secret files, as pairs of a path and its `Uri`.
+    /// The command's secret files, each as a pair of the file's path and the file's `Uri`.
     pub fn secret_files(&self) -> impl Iterator<Item = (&str, &Uri)> {
         self.uris.iter().filter(|uri| uri.is_secret()).filter_map(|uri| Some((uri.output_file.as_deref()?, uri)))
     }

@@ -26,7 +26,7 @@ pub enum Source {
     Executor,
 }
 
-/// Why a task is in its state, beyond what the state says. The names are Mesos's.
+/// Why a task is in its state. The reasons have the same names as in Mesos.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[expect(missing_docs, reason = "the names are the reasons, as Mesos's users know them")]
 pub enum Reason {
@@ -70,7 +70,7 @@ pub struct ContainerStatus {
     pub container_id: String,
     /// The id of the task's first process on the agent, or 0 if it is unknown.
     pub pid: u32,
-    /// The container's IP address, if it has its own.
+    /// The container's IP address, if the container has an address of its own.
     pub ip_address: Option<String>,
 }
 
@@ -81,8 +81,8 @@ pub struct TaskStatus {
     pub task: TaskId,
     /// The task's state.
     pub state: TaskState,
-    /// The update's sequence number. It is 0 if the update needs no acknowledgement, such as an answer to a
-    /// reconciliation.
+    /// The update's sequence number. It is 0 if the update needs no acknowledgement, for example because the update
+    /// answers a reconciliation.
     pub sequence: u64,
     /// The component that has created the update.
     pub source: Source,
@@ -112,8 +112,8 @@ pub struct TaskStatus {
     pub labels: Labels,
 }
 
-/// The SDK exports [`TaskStatus`], which cannot gain a field, so a label holds this fact in memory. On the wire, it is
-/// a field.
+/// The label in which a [`TaskStatus`] stores its `permission_error` flag in memory. A new field is not possible,
+/// because the SDK exports the struct. Protocol messages have a real field for the flag.
 const PERMISSION_ERROR_LABEL: &str = "proffer.permission_error";
 
 impl TaskStatus {
@@ -166,8 +166,8 @@ impl TaskStatus {
         self.labels.remove(PERMISSION_ERROR_LABEL).is_some()
     }
 
-    /// If the update reports a kill, sets its reason and message to say that the master has reclaimed the task's
-    /// resources.
+    /// Marks a KILLING or KILLED update with a reason and a message that say that the master has reclaimed the task's
+    /// resources for another role. Updates with other states stay unchanged.
     #[doc(hidden)]
     pub fn mark_reclaimed(&mut self) {
         if matches!(self.state, TaskState::Killing | TaskState::Killed) {

@@ -1,25 +1,29 @@
-//! Successors: tasks that wait on the agent and take over the resources of the task before them, without a new offer.
+//! Successors. A successor is a task that waits on the agent until the task before it has ended, and then takes over
+//! that task's resources without a new offer.
 //!
-//! A task and its successors form a *chain*. One task of a chain runs at a time, in the order of the launch.
+//! A task and its successors form a *chain*. The tasks of a chain run one at a time, in the order in which the launch
+//! lists them.
 
 use crate::{TaskId, TaskInfo};
 use std::time::Duration;
 
-/// The label that is the old form of [`TaskInfo::successor_of`].
+/// The label that earlier releases used for [`TaskInfo::successor_of`].
 pub const SUCCESSOR_OF: &str = "proffer.successor_of";
 
-/// How long a successor waits on its agent before it is dropped. A chain cannot keep resources from other frameworks for
-/// longer than this and the run of one task.
+/// How long a successor may wait on its agent before the agent drops it. So a task and its successors can keep
+/// resources from other frameworks for at most this time plus the run time of one task.
 pub const WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl TaskInfo {
-    /// The id of the first task of the task's chain, or `None` if the task is not a successor.
+    /// If this task is a successor that waits behind other tasks, returns the id of the first task in that sequence.
+    /// Otherwise, returns `None`.
     #[must_use]
     pub fn successor_of(&self) -> Option<&str> {
         self.options.successor_of.as_deref()
     }
 
-    /// Makes the task a successor in the chain that begins with `first`.
+    /// Makes this task a successor of `first`. The task then waits on the agent until `first` and any earlier
+    /// successors have ended.
     pub fn follow(&mut self, first: &TaskId) {
         self.options.successor_of = Some(first.to_string());
     }

@@ -6,16 +6,17 @@ use crate::{
 };
 use std::{collections::BTreeMap, fmt, time::Duration};
 
-/// The longest argument or `NAME=value` in bytes: Linux's `MAX_ARG_STRLEN` without the final NUL.
+/// The maximum length in bytes of an argument, or of a variable written as `NAME=value`. This is Linux's
+/// `MAX_ARG_STRLEN` without the final NUL.
 pub const ARGUMENT_BYTES_MAX: usize = 128 * 1024 - 1;
 
-/// The label that is the old form of [`TaskOptions::owner`].
+/// The label that earlier releases used for [`TaskOptions::owner`].
 pub const OWNER_LABEL: &str = "proffer.owner";
 
-/// The label that is the old form of [`TaskOptions::app_id`].
+/// The label that earlier releases used for [`TaskOptions::app_id`].
 pub const PATH_LABEL: &str = "proffer.path";
 
-/// The label that is the old form of [`TaskOptions::job_id`].
+/// The label that earlier releases used for [`TaskOptions::job_id`].
 pub const JOB_LABEL: &str = "proffer.job";
 
 /// Identifies a task in the whole cluster. Task ids alone are only unique within a framework.
@@ -36,13 +37,14 @@ impl fmt::Display for TaskKey {
 /// The state of a task. The names and meanings are those of Mesos's partition-aware states, without the legacy LOST.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TaskState {
-    /// The master has accepted the task, but its executor has not reported on it yet. Executors never send this state.
+    /// The master has accepted the task, but the executor has not sent an update for the task yet. Executors never send
+    /// this state.
     Staging,
-    /// The executor is fetching the task's files, pulling its image, or starting it.
+    /// The executor is fetching the task's files, pulling the task's image, or starting the task.
     Starting,
     /// The task is running.
     Running,
-    /// The task is being killed. It may still serve while it is drained.
+    /// The task is being killed. It may still serve requests while load balancers move its traffic elsewhere.
     Killing,
     /// The task has ended by itself, with success.
     Finished,
@@ -58,7 +60,7 @@ pub enum TaskState {
     Unreachable,
     /// The task's agent reports that the task is no longer running.
     Gone,
-    /// An operator has marked the task's agent as gone.
+    /// An operator has marked the task's agent as GONE.
     GoneByOperator,
     /// The master knows no such task. This state only occurs in answers to a reconciliation.
     Unknown,
@@ -149,10 +151,10 @@ impl fmt::Display for TaskState {
 
 /// A task as its framework describes it.
 ///
-/// The SDK has its own type of this name, so this one can grow.
+/// The SDK exports a separate type with the same name, so this type can gain fields without breaking users of the SDK.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskInfo {
-    /// The task's id. The framework must never have used it before.
+    /// The task's id. The framework must never have used this id for another task.
     pub id: TaskId,
     /// The task's name, as users see it.
     pub name: String,
@@ -160,7 +162,7 @@ pub struct TaskInfo {
     pub resources: Resources,
     /// The command that the task runs.
     pub command: Command,
-    /// The task's container. Without one, the task runs as a process on the agent.
+    /// The task's container. With `None`, the task runs as a plain process on the agent.
     pub container: Option<Container>,
     /// The task's health check.
     pub health_check: Option<HealthCheck>,
@@ -202,7 +204,8 @@ impl TaskInfo {
         self.resources.iter().filter_map(|resource| resource.kind.volume.as_ref())
     }
 
-    /// The persistent volumes that the task mounts although they are among the resources of another task of its group.
+    /// The persistent volumes that this task mounts, but that belong to the resources of another task in the same
+    /// group.
     pub fn borrowed_volumes(&self) -> impl Iterator<Item = &VolumeId> {
         let mounted = self.command.directories.iter().filter_map(|directory| match &directory.source {
             DirectorySource::Volume(id) => Some(id),
@@ -215,8 +218,8 @@ impl TaskInfo {
 /// The command that a task, a health check or a custom executor runs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Command {
-    /// A line for `/bin/sh -c` if `shell` is set, and otherwise a program. If it is empty, a container runs its image's
-    /// command.
+    /// A line for `/bin/sh -c` if `shell` is set, and otherwise the program to run. If this is empty, a container runs
+    /// the default command of its image.
     pub value: String,
     /// Whether `value` is a shell line.
     pub shell: bool,
@@ -228,8 +231,8 @@ pub struct Command {
     pub uris: Vec<Uri>,
     /// The Unix user that runs the command. The default is the framework's user.
     pub user: Option<String>,
-    /// The working directory, relative to the sandbox, which is also the default. In a container, it is an absolute
-    /// path, and the default is the image's.
+    /// The working directory. For a plain process, the path is relative to the sandbox, and the default is the sandbox
+    /// itself. For a container, the path is absolute, and the default is the image's working directory.
     pub working_directory: Option<String>,
     /// The resource limits of the process, as for `setrlimit`.
     pub rlimits: Vec<Rlimit>,
@@ -246,7 +249,8 @@ pub struct Directory {
     pub source: DirectorySource,
     /// The path at which the task sees the directory. It is absolute, or relative to the sandbox.
     pub path: String,
-    /// Whether the task may only read the directory. This needs a container or an absolute path.
+    /// Whether the task may only read the directory. This requires that the task runs in a container, or that `path` is
+    /// absolute.
     pub read_only: bool,
 }
 
@@ -255,8 +259,8 @@ pub struct Directory {
 pub enum DirectorySource {
     /// A directory on the agent, given by its absolute path.
     Host(String),
-    /// A directory that all tasks of the framework share if they name this id on the same agent. It is removed with the
-    /// last of their sandboxes.
+    /// A directory that is shared by all tasks of the framework that name this id on the same agent. The agent removes
+    /// the directory together with the last sandbox of these tasks.
     Shared(DirectoryId),
     /// A persistent volume among the resources of the task, or of another task of its group.
     Volume(VolumeId),
@@ -290,7 +294,7 @@ pub struct Rlimit {
     pub hard: Option<u64>,
 }
 
-/// The name and ports under which clients find a task. Proffer's DNS server and load balancer read them.
+/// The name and ports under which clients find a task. Proffer's DNS server and load balancer read this information.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Discovery {
     /// The service name that clients look up.

@@ -1,4 +1,5 @@
-//! Versions of task descriptions. An agent of an earlier version ignores a launch that uses newer features.
+//! Versions of the format of task descriptions. An agent that only knows an earlier format ignores a launch that uses
+//! newer features.
 
 use crate::{
     TaskInfo,
@@ -6,11 +7,11 @@ use crate::{
     limits::ResourceLimits,
 };
 
-/// Version of the task descriptions that this release's agents can read. Agents of the first release don't report it,
-/// which means 0.
+/// The newest format of task descriptions that the agents of this release can read. Agents of Proffer's first release
+/// report no format, which counts as format 0.
 pub const TASK_FORMAT: u32 = 5;
 
-/// Options of containers that came with format 1.
+/// The container options that were added in format 1 of task descriptions.
 const NEW_OPTIONS: [&str; 14] = [
     "blkio-weight",
     "cgroup-parent",
@@ -29,8 +30,8 @@ const NEW_OPTIONS: [&str; 14] = [
 ];
 
 impl TaskInfo {
-    /// Names a feature of this task that an agent with this format cannot read, as text for users. `own_executor` says
-    /// whether the task has a custom executor.
+    /// Returns a feature of this task that is too new for an agent that only reads task descriptions up to `format`.
+    /// The result is text for users. `own_executor` says whether the task has a custom executor.
     #[must_use]
     pub fn unreadable(&self, format: u32, own_executor: bool) -> Option<String> {
         let of_first = (format < 1).then(|| self.new_in_format_1(own_executor)).flatten();

@@ -1,5 +1,5 @@
-//! A file in which a batch job's task tells its framework how it has ended. The terminal update carries the content as
-//! its `data`.
+//! The termination file, in which the task of a batch job tells the framework how the task has ended. The task's
+//! terminal update carries the file's content in the field `data`.
 
 /// The name of the file in the sandbox.
 pub const FILE: &str = ".termination";

@@ -1,11 +1,12 @@
-//! The Unix id that the master gives to an owner of tasks. It needs no account on the agents.
+//! The Unix ids that the master assigns to the owners of tasks. Such an id needs no Unix account on the agents.
 
 use std::fmt;
 
-/// The placeholder for the Unix id of a task's owner. The master replaces this user before the task reaches its agent.
+/// A special user name that means "run as the task's owner". The master replaces this name by the owner's Unix id
+/// before the task reaches its agent.
 pub const OWNER: &str = "proffer-owner";
 
-/// Whether a task can name this user: a name or a number, without a group.
+/// Whether this text is valid as a task's Unix user. It must be a name or a number, without a `:group` suffix.
 #[must_use]
 pub fn is_user_name(user: &str) -> bool {
     !user.contains(|character: char| {
@@ -13,7 +14,8 @@ pub fn is_user_name(user: &str) -> bool {
     })
 }
 
-/// An owner's Unix id. As a task's user, it is written `NAME=NUMBER`, which is never the name of an account.
+/// The Unix id that the master has assigned to an owner of tasks. In a task's `user` field, the id is written as
+/// `NAME=NUMBER`, which cannot be confused with the name of a Unix account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnixId {
     name: String,
@@ -21,7 +23,7 @@ pub struct UnixId {
 }
 
 impl UnixId {
-    /// The longest name, in bytes. Many programs cut or refuse longer ones.
+    /// The maximum length of a name, in bytes. Many programs truncate or refuse longer user names.
     const NAME_BYTES_MAX: usize = 32;
 
     /// Creates an id. It shortens a long name, and replaces each character that is not safe in `/etc/passwd` by a dash.
@@ -31,7 +33,8 @@ impl UnixId {
         Self { name: plain.take(Self::NAME_BYTES_MAX).collect(), number }
     }
 
-    /// Reads a task's user as a Unix id. Returns `None` for any other user, such as the name of an account.
+    /// Parses a task's user of the form `NAME=NUMBER`. Returns `None` for any other user, such as the name of a Unix
+    /// account.
     #[must_use]
     pub fn parse(user: &str) -> Option<Self> {
         let (name, number) = user.split_once('=')?;
@@ -39,13 +42,13 @@ impl UnixId {
         Some(Self::new(name, number)).filter(|id| !name.is_empty() && id.name == name)
     }
 
-    /// The name that the task finds for itself in `/etc/passwd` and `/etc/group`.
+    /// The name under which the task finds its own user and group in `/etc/passwd` and `/etc/group`.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The number of the user and of its only group.
+    /// The numeric user id. It is also the id of the user's only group.
     #[must_use]
     pub const fn number(&self) -> u32 {
         self.number

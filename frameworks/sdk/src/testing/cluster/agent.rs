@@ -1,4 +1,4 @@
-//! The real core of an agent, with its executors. Its journal is written at once.
+//! A simulated agent, which runs the real agent logic and has its own executors. Writes to its journal take no time.
 
 use super::{Environment, executor::Executor};
 use agent_core::{Body, Config, ConnectionId, Input, Recovered, journal::fact::ExecutorStart};
@@ -39,7 +39,7 @@ impl Agent {
         self.handle(Input::LinkOpened { link: agent_core::LinkId(link.0) }, environment);
     }
 
-    /// Closes the link. Both ends notice it.
+    /// Closes the connection to the master. Both the agent and the master notice that the connection has closed.
     pub(super) fn disconnect(&mut self, environment: &mut Environment) {
         if let Some(link) = self.link.take() {
             environment.to_master.push_back(master_core::Input::AgentLinkClosed { link });
@@ -47,7 +47,8 @@ impl Agent {
         }
     }
 
-    /// Ends all processes, and starts the agent from its journal. It has no link afterwards.
+    /// Simulates a reboot: ends all processes, and restarts the agent from its journal. The agent is not connected to
+    /// the master afterwards.
     pub(super) fn reboot(&mut self, environment: &mut Environment) {
         self.disconnect(environment);
         self.executors.clear();
@@ -66,7 +67,7 @@ impl Agent {
         executors.find(|(_, executor)| executor.processes.contains_key(task)).map(|(connection, _)| *connection)
     }
 
-    /// Handles an input and everything that follows on this machine.
+    /// Handles an input, and then all messages between the agent and its executors that follow from the input.
     pub(super) fn handle(&mut self, input: Input, environment: &mut Environment) {
         self.inputs.push_back(input);
         self.settle(environment);
@@ -126,7 +127,7 @@ impl Agent {
                 }
             }
             Body::StartExecutor(start) => self.start_executor(*start, environment.now),
-            // The agent only closes the connections of executors that must end.
+            // The agent only closes an executor's connection if that executor must end, so let the executor exit.
             Body::CloseExecutor(connection, _) => {
                 if let Some(executor) = self.executors.get_mut(&connection) {
                     executor.has_exited = true;

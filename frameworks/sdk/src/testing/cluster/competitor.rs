@@ -1,4 +1,5 @@
-//! Another framework, with an endless queue of equal tasks. No fault of the network affects it.
+//! A second framework that competes with the tested scheduler for resources. It has an endless queue of equal tasks.
+//! The network faults that a test simulates do not affect this framework.
 
 use super::InvalidStep;
 use framework_core::Packing;
@@ -16,7 +17,7 @@ use std::{
     time::Duration,
 };
 
-/// The name of the framework and of its role.
+/// The name of the competing framework. Its role has the same name.
 const NAME: &str = "competitor";
 const DURATION_LABEL: &str = "proffer.competitor_ms";
 const WAITING_TASKS: usize = 1_000_000;
@@ -73,7 +74,7 @@ impl Competitor {
         Input::Subscribe { connection: self.connection, principal: Principal::anonymous(), request }
     }
 
-    /// Returns the calls that answer an event.
+    /// Returns the calls that the competing framework makes in response to an event.
     pub(super) fn answer(&mut self, event: &Event) -> Vec<Input> {
         let calls = match event {
             Event::Subscribed { framework, session, .. } => {
@@ -125,7 +126,8 @@ impl Competitor {
         task.name = format!("{NAME}-{}", self.launched);
         task.id = TaskId::new(task.name.as_str()).expect("the id is valid");
         task.resources = resources;
-        // The durations vary. Tasks that end together would free enough for a large task even if it had no demand.
+        // Vary the durations. If the tasks ended together, they would free enough resources for a large task of the
+        // tested scheduler, even if that scheduler had sent no demand for the task.
         let permille = self.launched.wrapping_mul(309) % 500;
         let duration = self.duration - self.duration / 1000 * permille;
         task.labels.insert(DURATION_LABEL.to_owned(), duration.as_millis().to_string());
@@ -133,7 +135,8 @@ impl Competitor {
     }
 }
 
-/// How long a competitor's task runs. Only its executor learns this, because most real tasks have no time limit.
+/// How long a task of the competing framework runs. Only the task's executor learns this duration. The master does not
+/// get it as a time limit, because most real tasks have no time limit.
 pub(super) fn duration_of(task: &TaskInfo) -> Option<Duration> {
     task.labels.get(DURATION_LABEL)?.parse().ok().map(Duration::from_millis)
 }

@@ -1,4 +1,4 @@
-//! The network between the scheduler and the master. Requests are validated as in a real master.
+//! The simulated network between the scheduler and the master. It validates requests as a real master does.
 
 use super::{Answer, Cluster, time::Wait};
 use crate::testing::methods;
@@ -11,23 +11,23 @@ use proto_types::{
 use std::collections::BTreeMap;
 use tonic::Status;
 
-/// The largest request that a master takes.
+/// The maximum size of a request that a master accepts, in bytes.
 const REQUEST_BYTES_MAX: usize = 4 << 20;
 
-/// A message for the scheduler. The numbers are those that the scheduler gave to its streams and calls.
+/// A message for the scheduler. The `u64` in each variant is the number that the scheduler gave to the stream or call.
 #[derive(Debug)]
 pub enum ToScheduler {
     /// An event of a stream.
     Event(u64, Box<v1::Event>),
     /// A stream has ended.
     StreamEnded(u64, Status),
-    /// A call has ended, with its encoded response or its error.
+    /// A call has ended. The result is the encoded response or the error.
     CallEnded(u64, Result<Vec<u8>, Status>),
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Connection {
-    /// The scheduler's number of each open stream.
+    /// For each open stream, the number that the scheduler gave to the stream.
     streams: BTreeMap<ConnectionId, u64>,
     messages: Vec<ToScheduler>,
     /// The calls that a test has delayed. If this is `None`, calls arrive at once.
@@ -47,7 +47,8 @@ impl Connection {
         !self.messages.is_empty()
     }
 
-    /// Whether a running scheduler is about to subscribe.
+    /// Whether the scheduler, if one is running, is expected to subscribe soon. That is the case if it has no open
+    /// stream and its network works.
     pub(super) fn is_expected(&self) -> bool {
         self.streams.is_empty() && !self.is_down
     }
@@ -72,7 +73,7 @@ impl Connection {
         }
     }
 
-    /// Ends all streams and loses the delayed calls. Returns the streams.
+    /// Ends all streams, and fails the calls that the test has delayed. Returns the ids of the ended streams.
     pub(super) fn break_streams(&mut self) -> Vec<ConnectionId> {
         let connections: Vec<ConnectionId> = self.streams.keys().copied().collect();
         for connection in &connections {
@@ -89,7 +90,7 @@ fn broken() -> Status {
 }
 
 impl Cluster {
-    /// Adds the connection of a second scheduler. Run its exchanges inside [`Cluster::as_standby`].
+    /// Adds the connection of a second scheduler. Exchange that scheduler's messages inside [`Cluster::as_standby`].
     pub fn add_standby(&mut self) {
         self.standby = Some(Connection::default());
     }
@@ -102,14 +103,14 @@ impl Cluster {
         Some(result)
     }
 
-    /// Makes the second scheduler the first one. Call this after the first one has ended.
+    /// Makes the second scheduler's connection the main connection. Call this after the first scheduler has ended.
     pub fn replace_by_standby(&mut self) {
         if let Some(standby) = self.standby.take() {
             self.connection = standby;
         }
     }
 
-    /// Whether any scheduler has messages.
+    /// Whether any messages are waiting to be delivered to a scheduler.
     #[must_use]
     pub fn has_messages(&self) -> bool {
         self.connection.has_messages() || self.standby.as_ref().is_some_and(Connection::has_messages)
@@ -180,7 +181,7 @@ impl Cluster {
         })
     }
 
-    /// The scheduler's process has ended.
+    /// Tells the cluster that the scheduler's process has ended. This closes its streams and drops its messages.
     pub fn forget_scheduler(&mut self) {
         self.close_streams();
         self.connection.messages.clear();

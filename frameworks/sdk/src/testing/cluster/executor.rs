@@ -1,4 +1,5 @@
-//! The real core of the built-in executor, with simulated processes. It also stands in for custom executors.
+//! A simulated executor, which runs the real logic of the built-in executor with simulated processes. The same code
+//! also stands in for custom executors.
 
 use super::Environment;
 use crate::testing::{StartedTask, TaskEnd};
@@ -23,18 +24,19 @@ pub(super) struct Executor {
     pub(super) identity: Identity,
     hostname: String,
     pub(super) processes: BTreeMap<TaskId, Process>,
-    /// The ends of processes that the executor's core has not reported yet.
+    /// How each ended process has ended, until the executor's logic reports that end in a status update.
     ends: BTreeMap<TaskId, TaskEnd>,
-    /// The original descriptions of a custom executor's tasks that have not started yet.
+    /// The original descriptions of a custom executor's tasks, before `receive` removed their health checks and time
+    /// limits. Each description stays here until its task starts.
     received: BTreeMap<TaskId, Arc<TaskInfo>>,
     inputs: VecDeque<Input>,
     pub(super) has_exited: bool,
 }
 
-/// A task's process. It runs until a test or a signal ends it.
+/// A task's simulated process. The process runs until the test or a signal ends it.
 #[derive(Debug)]
 pub(super) struct Process {
-    /// The task's position among all started tasks. A competitor's task has none.
+    /// The task's position in the list of all started tasks. This is `None` for a task of a competing framework.
     pub(super) number: Option<usize>,
     pub(super) is_healthy: bool,
     pub(super) ignores_sigterm: bool,
@@ -62,8 +64,8 @@ impl Executor {
         self.inputs.push_back(input);
     }
 
-    /// Queues a message from the agent. The tasks of a custom executor lose their health checks and time limits,
-    /// because such an executor would have to enforce them itself.
+    /// Queues a message from the agent. For a custom executor, this removes the health checks and time limits from the
+    /// tasks, because a real custom executor would have to enforce these itself.
     pub(super) fn receive(&mut self, mut message: ToExecutor) {
         if let ToExecutor::Launch { tasks, .. } = &mut message
             && !self.identity.executor.is_built_in()

@@ -1,9 +1,9 @@
-//! The real cores of a master, of agents and of executors, connected in memory.
+//! A simulated cluster. It runs the real logic of a master, of agents and of executors, and connects them in memory.
 //!
-//! The scheduler is outside, and exchanges encoded messages with the master. [`super::World`] and the command
-//! `proffer test-world` both use this, so tests behave the same in Rust and in Python. Their loop for one step is:
-//! call the step's method, exchange messages until there are none, and while [`Cluster::is_waiting`], call
-//! [`Cluster::move_time`] and exchange messages again.
+//! The scheduler is not part of the simulated cluster, and exchanges encoded messages with the master. [`super::World`]
+//! and the command `proffer test-world` both use this module, so tests behave the same in Rust and in Python. Both run
+//! a test step in the same way. They call the step's method, and exchange messages until none are left. Then, as long
+//! as [`Cluster::is_waiting`] is true, they call [`Cluster::move_time`] and exchange messages again.
 
 mod agent;
 mod competitor;
@@ -30,8 +30,9 @@ use proto_types::{
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use time::Wait;
 
-/// After this many rounds per agent without a launch, further rounds wait for the clock. Otherwise, a scheduler that
-/// declines without a filter would get the same offer forever.
+/// Limits the allocation rounds that lead to no launch. After this many such rounds per agent, the master only
+/// allocates again when the simulated time moves. Otherwise, a scheduler that declines without a filter would get the
+/// same offer forever.
 const IDLE_ROUNDS_PER_AGENT: usize = 8;
 
 /// A simulated cluster.
@@ -45,9 +46,9 @@ pub struct Cluster {
     connection: Connection,
     /// The connection of a second scheduler.
     standby: Option<Connection>,
-    /// The hostname of each link's agent.
+    /// For each connection between the master and an agent, the hostname of that agent.
     links: BTreeMap<LinkId, String>,
-    /// The last number that was given to a link or a stream.
+    /// The last number that was used as the id of an agent's connection or of a scheduler's stream.
     last_number: u64,
     offers: BTreeSet<OfferId>,
     unreachable: BTreeSet<AgentId>,
@@ -67,7 +68,8 @@ struct Environment {
 }
 
 impl Environment {
-    /// Observations leave out the tasks and offers of competitors.
+    /// Whether this is one of the competing frameworks that the test has added. The methods with which a test inspects
+    /// the cluster leave out the tasks and offers of these frameworks.
     fn is_competitor(&self, framework: &FrameworkId) -> bool {
         self.competitors.iter().any(|competitor| competitor.id.as_ref() == Some(framework))
     }
@@ -112,7 +114,7 @@ impl Cluster {
         &self.environment.started
     }
 
-    /// The positions in [`Self::started`] of the tasks whose processes run, in order.
+    /// The tasks whose processes are running, as ascending indexes into [`Self::started`].
     #[must_use]
     pub fn running(&self) -> Vec<usize> {
         let executors = self.agents.values().flat_map(|agent| agent.executors.values());
@@ -134,7 +136,7 @@ impl Cluster {
         &self.environment.messages
     }
 
-    /// Exchanges messages among the master, the agents and the competitors until none are left.
+    /// Exchanges messages among the master, the agents and the competing frameworks until no messages are left.
     fn settle(&mut self) {
         loop {
             self.deliver_to_master();
@@ -181,7 +183,8 @@ impl Cluster {
                 Body::Reply(_, reply) => answer = Some(Answer::Scheduler(reply)),
                 Body::OperatorReply(_, reply) => answer = Some(Answer::Operator(reply)),
                 Body::Changed(change) => self.record_change(change),
-                // The term never ends this way, because the world has only one master at a time.
+                // The master never gives up its leadership here, because the simulated cluster has only one master at a
+                // time.
                 Body::EndTerm(_) => {}
             }
         }

@@ -1,4 +1,4 @@
-//! What a test does to agents, tasks and the master. [`crate::testing::World`] documents the steps.
+//! The steps with which a test acts on agents, tasks and the master. [`crate::testing::World`] documents each step.
 
 use super::{
     Agent, Answer, Cluster, Competitor, Environment, elect,
@@ -16,7 +16,7 @@ use std::time::Duration;
 /// The maximum number of names in an error message.
 const NAMES_MAX: usize = 10;
 
-/// Why a step is impossible. Nothing has changed.
+/// Why a test step is impossible. The failed step has not changed the cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidStep {
     #[error("there is no agent {hostname:?}; agents: {known}")]
@@ -108,7 +108,7 @@ impl Cluster {
         for agent in self.agents.values_mut() {
             agent.disconnect(&mut self.environment);
         }
-        // The old leader notices nothing.
+        // Drop the messages about the closed connections, because the old leader is no longer there to receive them.
         self.environment.to_master.clear();
         self.connection.break_streams();
         self.as_standby(|cluster| cluster.connection.break_streams());
@@ -130,7 +130,8 @@ impl Cluster {
         self.executor(&hostname, connection).end_process(task, end);
         let (agent, environment) = self.agent(&hostname)?;
         agent.settle(environment);
-        // An agent keeps the updates of tasks with successors until its next tick.
+        // If a successor is queued behind the ended task, the agent holds the task's updates back until the next tick.
+        // Send a tick now, so that the updates go out.
         agent.handle(agent_core::Input::Tick, environment);
         Ok(())
     }
@@ -162,7 +163,8 @@ impl Cluster {
             let known = list(self.agents.keys().map(String::as_str));
             return Err(InvalidStep::UnknownAgent { hostname: hostname.to_owned(), known });
         }
-        // A step must get its offers even if the scheduler has declined many before.
+        // Reset the limit on allocation rounds, so that the scheduler gets offers after this step even if it has
+        // declined many offers before.
         self.idle_rounds = 0;
         Ok((self.agents.get_mut(hostname).expect("the agent exists"), &mut self.environment))
     }

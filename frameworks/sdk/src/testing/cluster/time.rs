@@ -8,10 +8,10 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// The wall clock of a new world: the start of 2030.
+/// The wall-clock time at which every simulated cluster starts: the beginning of 2030.
 const START: Wall = Wall(1_893_456_000_000);
 
-/// What a step waits for.
+/// The event that completes a test step. The simulated time advances until that event has happened.
 #[derive(Debug)]
 pub(super) enum Wait {
     Until(Monotonic),
@@ -32,7 +32,7 @@ impl Cluster {
         self.environment.now.monotonic.0
     }
 
-    /// Whether the current step needs more time.
+    /// Whether the simulated time must advance further before the current test step is complete.
     pub fn is_waiting(&mut self) -> bool {
         let is_waiting = match &self.wait {
             None => false,
@@ -47,10 +47,11 @@ impl Cluster {
         is_waiting
     }
 
-    /// Moves the time until the step is complete, the scheduler has a message, or the scheduler's next timer expires.
+    /// Advances the simulated time until the test step is complete, a message is waiting for the scheduler, or the
+    /// scheduler's next timer expires.
     pub fn move_time(&mut self, timer: Option<Duration>) {
         if timer.is_none() && matches!(self.wait, Some(Wait::Subscription)) {
-            // No scheduler is running.
+            // No scheduler is running, so there is no subscription to wait for.
             self.wait = None;
         }
         while self.is_waiting() && !self.has_messages() && timer.is_none_or(|due| self.now() < due) {
@@ -63,7 +64,8 @@ impl Cluster {
     }
 
     fn tick(&mut self, time: Monotonic) {
-        // A scheduler that declines in a loop gets one round per tick.
+        // If the master still wants to allocate, the scheduler is declining offers in a loop. Allow only one allocation
+        // round in this tick.
         self.idle_rounds = if self.master.wants_allocation() { self.idle_rounds_max() - 1 } else { 0 };
         self.environment.now = at(time);
         for agent in self.agents.values_mut() {

@@ -1,4 +1,4 @@
-//! Options of `docker run` for which a container has no field of its own.
+//! The options of `docker run` that have no field of their own in a container's description.
 
 use std::net::IpAddr;
 
@@ -116,7 +116,7 @@ pub struct Device {
 }
 
 impl EngineOption {
-    /// The name of the seccomp profile that the agent has to read for this option, if any.
+    /// If this option names a seccomp profile that the agent has to read from a file, returns the profile's name.
     #[must_use]
     pub fn seccomp_profile(&self) -> Option<&str> {
         let (key, name) = self.value.split_once(['=', ':'])?;
@@ -280,23 +280,25 @@ fn billionths(value: &str) -> Option<i64> {
 
 fn host(value: &str) -> Option<String> {
     let (name, address) = value.split_once([':', '='])?;
-    // An IPv6 address may be in brackets. The engine replaces `host-gateway` by its own address.
+    // An IPv6 address may be in brackets. `host-gateway` is allowed too: Docker replaces it by the host's address.
     let address = address.strip_prefix('[').and_then(|inner| inner.strip_suffix(']')).unwrap_or(address);
     let is_address = address == "host-gateway" || address.parse::<IpAddr>().is_ok();
     (!name.is_empty() && is_address).then(|| format!("{name}:{address}"))
 }
 
-/// Values of `seccomp=` that the engine knows by itself.
+/// The values of `seccomp=` that the Docker engine knows without a profile file.
 const ENGINE_PROFILES: [&str; 2] = ["unconfined", "builtin"];
 
-/// Whether this can name a file in an agent's directory of seccomp profiles. Such a name cannot leave the directory.
+/// Whether `name` is valid as the name of a file in an agent's directory of seccomp profiles. A valid name cannot point
+/// outside that directory.
 #[must_use]
 pub fn is_profile_name(name: &str) -> bool {
     let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
     is_plain && (1..=255).contains(&name.len()) && !name.starts_with('.') && !ENGINE_PROFILES.contains(&name)
 }
 
-/// Docker's command line reads profiles from any path. Tasks may only name the profiles that their agent keeps.
+/// Parses a value of `security-opt`. Docker's command line reads a seccomp profile from any path, but a task may only
+/// name a profile that is stored on its agent.
 fn security(value: &str) -> Result<Setting, &'static str> {
     match value.split_once(['=', ':']) {
         _ if value.is_empty() => Err("a text"),

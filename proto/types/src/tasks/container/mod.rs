@@ -18,33 +18,35 @@ pub enum Container {
 pub struct Docker {
     /// The image, with its tag.
     pub image: String,
-    /// Whether the engine pulls the image even if it already has it.
+    /// Whether the Docker engine pulls the image even if the image is already on the machine.
     pub force_pull: bool,
     /// The network.
     pub network: Network,
-    /// The container's ports that are published on the agent. They only apply to bridge and named networks.
+    /// The container's ports that are published on the agent. The mappings only apply to bridge and named networks.
     pub port_mappings: Vec<PortMapping>,
     /// Whether the container runs in Docker's privileged mode.
     pub privileged: bool,
-    /// The entrypoint that replaces the image's own.
+    /// The entrypoint that replaces the image's entrypoint.
     pub entrypoint: Option<Vec<String>>,
     /// The directories, files and volumes that are mounted in the container.
     pub volumes: Vec<Mount>,
-    /// Labels on the container, besides Proffer's own.
+    /// The labels that the container gets in addition to the labels that Proffer sets.
     pub labels: Labels,
     /// The container's hostname.
     pub hostname: Option<String>,
-    /// Further options of the engine.
+    /// Further options of `docker run`.
     pub options: Vec<EngineOption>,
-    /// The credentials for image registries, in the form of Docker's `config.json`. Without them, the agent uses those
-    /// in the sandbox, or else its own.
+    /// The credentials for image registries, in the form of Docker's `config.json`. If this is `None`, the agent uses
+    /// the credentials in the sandbox. If the sandbox has none either, the agent uses its own credentials.
     pub credentials: Option<String>,
-    /// The mount sources that must already exist. Any other missing absolute path is created as a directory.
+    /// The mount sources that must already exist on the agent. If the source of any other mount is an absolute path
+    /// that does not exist, the source is created as a directory.
     pub required_sources: Vec<String>,
 }
 
-/// The prefix with which a container joins the network or IPC namespace of another task, as in `task:ID`. It replaces
-/// Docker's `container:NAME`. The other task must be a container of the same framework on the same agent.
+/// The prefix with which a container joins the network or IPC namespace of another task, as in `task:ID`. Tasks use
+/// this instead of Docker's `container:NAME`. The other task must be a container of the same framework on the same
+/// agent.
 pub const OF_TASK: &str = "task:";
 
 /// A network of a container.
@@ -53,11 +55,11 @@ pub enum Network {
     /// The container uses the network of the agent's machine.
     #[default]
     Host,
-    /// The engine's bridge.
+    /// The container uses Docker's default bridge network.
     Bridge,
     /// The container has no network.
     None,
-    /// A network of the engine with this name.
+    /// The container uses the Docker network with this name.
     Named(String),
 }
 
@@ -82,14 +84,14 @@ pub enum Protocol {
     Udp,
 }
 
-/// A mount of the agent's directory or file, or of the engine's volume, into a container.
+/// A mount into a container. The source is a directory or file on the agent, or a Docker volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mount {
     /// The source of the mount. An absolute path is on the agent, and a relative path is in the sandbox. A name without
-    /// a slash is a volume of the engine.
+    /// a slash is a Docker volume.
     pub source: String,
     /// An absolute path in the container.
     pub container_path: String,
-    /// Whether the task may only read.
+    /// Whether the mount is read-only.
     pub read_only: bool,
 }
