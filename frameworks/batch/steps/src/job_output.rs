@@ -5,12 +5,12 @@ use crate::{
     forked::{
         handover::{self, Handover},
         is_plain_file,
-        running::{JOB_SIGNALS, Running},
+        running::Running,
         spawn::Program,
     },
-    process::{child, inherited, oom},
+    process::{JOB_SIGNALS, child, inherited, oom, output_file::open_output},
     release,
-    supervisor::{exit_with_status, open_output},
+    supervisor::exit_with_status,
     symlinks,
 };
 use batch_api::{

@@ -25,6 +25,7 @@ mod shell_words;
 pub mod step;
 mod supervisor;
 pub mod symlinks;
+mod task_control;
 
 pub use allocation::{Allocation, Host};
 pub use job_output::run_with_output;

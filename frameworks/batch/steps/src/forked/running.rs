@@ -1,7 +1,7 @@
 //! Waits for a job's command and copies its output, as long as nothing else happens.
 
 use super::{handover::Handover, spawn::Program};
-use crate::process::oom::ChildScore;
+use crate::process::{JOB_SIGNALS, oom::ChildScore};
 use nix::{
     libc,
     sys::{
@@ -28,10 +28,6 @@ use std::{
 /// How long a command runs before the full program takes over. Loading that costs about a hundredth of this time.
 /// Until then, requests from other machines and `proffer exec` have to wait.
 const HANDOVER_AFTER: Duration = Duration::from_millis(250);
-
-/// The signals of a kill or a preemption. All processes of a job get them, but they are meant for the job's own.
-pub(crate) const JOB_SIGNALS: [Signal; 5] =
-    [Signal::SIGTERM, Signal::SIGHUP, Signal::SIGINT, Signal::SIGUSR1, Signal::SIGUSR2];
 
 /// A command that has been started.
 pub(crate) struct Running {

@@ -8,7 +8,7 @@
 //! and its proxy fails on the repetition. So the relay removes that too.
 
 use super::hydra;
-use crate::{protocol::messages::Task, supervisor::LOCAL};
+use crate::{process::inherited::LOCAL, protocol::messages::Task};
 use batch_api::slurm::Variables;
 use std::{
     ffi::OsStr,

@@ -4,7 +4,7 @@
 //! a command to run in front of each rank. So each agent provides a wrapper that puts its own values back.
 
 use super::host_files::write_once;
-use crate::supervisor::LOCAL;
+use crate::process::inherited::LOCAL;
 use batch_api::slurm::Variables;
 use std::{
     fs::{self, Permissions},

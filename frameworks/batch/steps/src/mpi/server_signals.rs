@@ -3,7 +3,7 @@
 //! Every process of a job gets the signal that ends it. If `mpirun`, one of its daemons or a placeholder ended then, Open
 //! MPI would abort the ranks before they have written their checkpoints. These processes end after the ranks instead.
 
-use crate::forked::running::JOB_SIGNALS;
+use crate::process::JOB_SIGNALS;
 use batch_api::slurm::Variables;
 use nix::sys::signal::{SigHandler, SigSet, signal};
 

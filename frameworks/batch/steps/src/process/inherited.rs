@@ -1,10 +1,36 @@
 //! What a process passes on to the processes that it starts on agents: variables, umask and limits.
 
+use super::gpus;
 use batch_api::slurm::{Inherited, Variables};
 use nix::sys::{
     resource::{Resource, getrlimit, setrlimit},
     stat::{Mode, umask},
 };
+
+/// Variables of the supervisor that differ from agent to agent.
+pub(crate) const LOCAL: [&str; 21] = [
+    "CUDA_DEVICE_ORDER",
+    "CUDA_VISIBLE_DEVICES",
+    "MESOS_SANDBOX",
+    "NVIDIA_VISIBLE_DEVICES",
+    "PROFFER_AGENT_ID",
+    proffer_client::discovery::VARIABLE,
+    "PROFFER_CORES",
+    "PROFFER_CPUS",
+    "PROFFER_DISK",
+    "PROFFER_GPUS",
+    gpus::INDEXES,
+    "PROFFER_HOSTNAME",
+    "PROFFER_MEM",
+    "PROFFER_PROGRAM",
+    "PROFFER_SANDBOX",
+    proffer_client::credentials::TASK_CA_VARIABLE,
+    "PROFFER_TASK_ID",
+    proffer_client::credentials::TASK_MASTERS_VARIABLE,
+    "PROFFER_TASK_TOKEN",
+    "ROCR_VISIBLE_DEVICES",
+    "SLURM_CPUS_ON_NODE",
+];
 
 /// The limits that scripts usually raise. Those of cpu time and memory belong to the login machine and stay there.
 const LIMITS: [(&str, Resource); 4] = [

@@ -4,7 +4,7 @@ use super::{
     layout::{Layout, Route},
     writer::Writer,
 };
-use crate::{protocol::messages::Stream, supervisor::open_output};
+use crate::{process::output_file::open_output, protocol::messages::Stream};
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     fs::File,

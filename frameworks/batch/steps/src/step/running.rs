@@ -16,7 +16,7 @@ use crate::{
         messages::Stream,
         wire::{Frame, Kind},
     },
-    supervisor::time_limit::is_preempted,
+    task_control::is_preempted,
 };
 use batch_api::{
     ResourceUsage,

@@ -3,7 +3,7 @@
 use crate::{
     Allocation, Error,
     mpi::{Launchers, interfaces},
-    process::gpus,
+    process::{gpus, inherited::LOCAL},
     symlinks,
 };
 use batch_api::slurm::{EXPORTED, SCRIPT, SCRIPT_JOB, SUPERVISOR_CONFIG, Variables};
@@ -13,31 +13,6 @@ use std::{
     path::{Path, PathBuf},
     sync::OnceLock,
 };
-
-/// Variables of the supervisor that differ from agent to agent.
-pub(crate) const LOCAL: [&str; 21] = [
-    "CUDA_DEVICE_ORDER",
-    "CUDA_VISIBLE_DEVICES",
-    "MESOS_SANDBOX",
-    "NVIDIA_VISIBLE_DEVICES",
-    "PROFFER_AGENT_ID",
-    proffer_client::discovery::VARIABLE,
-    "PROFFER_CORES",
-    "PROFFER_CPUS",
-    "PROFFER_DISK",
-    "PROFFER_GPUS",
-    gpus::INDEXES,
-    "PROFFER_HOSTNAME",
-    "PROFFER_MEM",
-    "PROFFER_PROGRAM",
-    "PROFFER_SANDBOX",
-    proffer_client::credentials::TASK_CA_VARIABLE,
-    "PROFFER_TASK_ID",
-    proffer_client::credentials::TASK_MASTERS_VARIABLE,
-    "PROFFER_TASK_TOKEN",
-    "ROCR_VISIBLE_DEVICES",
-    "SLURM_CPUS_ON_NODE",
-];
 
 /// Variables of the supervisor that apply unless the submitter has them.
 const DEFAULTS: [&str; 7] = ["LANG", "LOGNAME", "PATH", "PROFFER_BATCH", "SHELL", "TZ", "USER"];

@@ -13,21 +13,16 @@ mod spawn_hint;
 mod streams;
 mod subreaper;
 mod task;
-pub(crate) mod time_limit;
+mod time_limit;
 mod usage;
 
-pub(crate) use environment::LOCAL;
 #[cfg(test)]
 pub(crate) use process::command;
-pub(crate) use process::open_output;
 
 use crate::{
     Error, allocation,
-    forked::{
-        handover::{self, Handover},
-        running::JOB_SIGNALS,
-    },
-    process::inherited,
+    forked::handover::{self, Handover},
+    process::{JOB_SIGNALS, inherited},
     protocol::{
         connection::{self, Link},
         messages::SignalScope,

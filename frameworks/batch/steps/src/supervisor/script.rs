@@ -5,13 +5,22 @@ use super::{
     environment::NodeEnvironment,
     forked::Started,
     mirror::{Files, Mirror},
-    own_output,
-    process::{self, about, open_output},
+    own_output, process,
     records::now_ms,
     spawn_hint,
-    time_limit::{TimeLimit, is_preempted},
+    time_limit::TimeLimit,
 };
-use crate::{Error, forked::handover::Handover, process::child, protocol::messages::Task, script_download};
+use crate::{
+    Error,
+    forked::handover::Handover,
+    process::{
+        child,
+        output_file::{about, open_output},
+    },
+    protocol::messages::Task,
+    script_download,
+    task_control::is_preempted,
+};
 use batch_api::slurm::{SCRIPT, SCRIPT_JOB, Script};
 use nix::{
     sys::stat::{Mode, umask},

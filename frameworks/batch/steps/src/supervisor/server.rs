@@ -1,6 +1,6 @@
 //! Accepts connections, checks the job's key, and carries out the operations.
 
-use super::{Supervisor, task, time_limit::is_preempted, usage};
+use super::{Supervisor, task, usage};
 use crate::{
     mpi::{hydra_relay, intel, interfaces},
     protocol::{
@@ -9,6 +9,7 @@ use crate::{
         tls,
         wire::{self, Kind, Request},
     },
+    task_control::is_preempted,
 };
 use batch_api::slurm::{Release, StepResult, Variables};
 use std::{

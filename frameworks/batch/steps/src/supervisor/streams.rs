@@ -1,11 +1,11 @@
 //! Starts a task with its pipes, files or terminal.
 
 use super::{
-    Supervisor,
-    process::{self, about, open_output},
+    Supervisor, process,
     subreaper::{Prepared, Subreaper},
 };
 use crate::{
+    process::output_file::{about, open_output},
     protocol::{
         messages::{Mpi, Stream, Task},
         wire::Kind,

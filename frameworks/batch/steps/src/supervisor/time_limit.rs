@@ -1,7 +1,6 @@
 //! The time limit of a job, which may change while it runs. The executor enforces it, and shows changes in the sandbox.
 
-use batch_api::TaskControl;
-use proto_types::old_forms;
+use crate::task_control::{self, is_preempted};
 use std::{
     path::Path,
     time::{Duration, Instant},
@@ -20,7 +19,7 @@ pub(super) struct TimeLimit {
 impl TimeLimit {
     /// The present limit, counted from the start.
     pub(super) fn seconds(self, sandbox: &Path) -> Option<u64> {
-        control(sandbox).map_or(self.launch_seconds, |control| control.time_limit_seconds)
+        task_control::read(sandbox).map_or(self.launch_seconds, |control| control.time_limit_seconds)
     }
 
     /// How long the job certainly has left.
@@ -39,12 +38,4 @@ impl TimeLimit {
             ""
         }
     }
-}
-
-pub(crate) fn is_preempted(sandbox: &Path) -> bool {
-    control(sandbox).is_some_and(|control| control.preemption.is_some())
-}
-
-fn control(sandbox: &Path) -> Option<TaskControl> {
-    old_forms::parse_control(&std::fs::read(sandbox.join(TaskControl::FILE)).ok()?)
 }
