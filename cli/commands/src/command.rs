@@ -14,7 +14,7 @@ use crate::{
     volume,
 };
 use anyhow::Result;
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 use std::process::ExitCode;
 
 #[derive(Debug, Subcommand)]
@@ -118,42 +118,8 @@ pub enum Command {
     Ca(Lazy<security::ca::Action>),
     /// Show the audit log of changes and refused requests.
     Audit(Lazy<security::audit::Options>),
-    /// Run a job of sbatch, srun or salloc on one agent; agents start this.
-    #[command(hide = true)]
-    JobSupervisor,
-    /// Print the long script of the current job; jobs start this.
-    #[command(hide = true)]
-    JobScript,
-    /// Run the command of a job and copy its output to the job's files; jobs start this.
-    #[command(hide = true)]
-    JobOutput {
-        /// The command.
-        #[arg(last = true)]
-        command: Vec<String>,
-    },
-    /// Stand in for one rank of an Open MPI program; srun starts this.
-    #[command(hide = true)]
-    StepPlaceholder {
-        /// The step's number.
-        step: u32,
-        /// The position of each rank's agent in the job.
-        nodes: Vec<usize>,
-    },
-    /// Start processes for the script of a job on another agent; jobs start this.
-    #[command(hide = true)]
-    StepServer,
-    /// Start a process on another agent of a job; `mpirun` starts this.
-    #[command(hide = true)]
-    StepShell(Lazy<StepShell>),
-}
-
-/// What `step-shell` takes: what `ssh` would be given.
-#[derive(Debug, Args)]
-#[command(disable_help_flag = true, disable_version_flag = true)]
-pub(crate) struct StepShell {
-    /// Options of `ssh`, then the host, then the command for its shell.
-    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-    arguments: Vec<String>,
+    #[command(flatten)]
+    OnAgent(job::on_agent::Command),
 }
 
 impl Command {
@@ -167,7 +133,10 @@ impl Command {
 
     /// Whether the end of this process is the end of a job.
     pub fn is_task_of_job(&self) -> bool {
-        matches!(self, Self::JobSupervisor | Self::JobOutput { .. })
+        match self {
+            Self::OnAgent(command) => command.is_task_of_job(),
+            _ => false,
+        }
     }
 }
 
@@ -177,12 +146,7 @@ pub async fn run(command: Command) -> Result<ExitCode> {
         Command::Map(Lazy(options)) => task::map::run(options).await,
         Command::Job(Lazy(options)) => job::run(*options).await,
         Command::Slurm(Lazy(action)) => job::slurm::run(action),
-        Command::JobSupervisor => job::code(batch_steps::supervise().await),
-        Command::JobScript => job::code(batch_steps::print_script().await.map(|()| 0)),
-        Command::StepPlaceholder { step, nodes } => job::code(batch_steps::mpi::run_placeholder(step, &nodes).await),
-        Command::JobOutput { command } => job::code(batch_steps::run_with_output(&command).await),
-        Command::StepServer => Ok(step_server().await),
-        Command::StepShell(Lazy(options)) => job::code(batch_steps::shell(&options.arguments).await),
+        Command::OnAgent(command) => job::on_agent::run(command).await,
         Command::Apply(Lazy(options)) => services::apply::run(options).await,
         Command::App(Lazy(options)) => services::app::run(*options).await,
         Command::Group(Lazy(options)) => services::group::run(*options).await,
@@ -227,13 +191,5 @@ pub async fn run(command: Command) -> Result<ExitCode> {
         Command::TaskUsers(Lazy(options)) => Box::pin(security::task_users::run(*options)).await,
         Command::Ca(Lazy(action)) => security::ca::run(action).await,
         Command::Audit(Lazy(options)) => security::audit::run(options).await,
-    }
-}
-
-/// Waits on an agent for what the script of a job starts there.
-async fn step_server() -> ExitCode {
-    match batch_steps::serve().await {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => proffer_client::exit::failed(&error),
     }
 }

@@ -3,6 +3,7 @@
 mod change;
 mod list;
 mod logs;
+pub(crate) mod on_agent;
 mod output_file;
 mod policy;
 mod show;
@@ -89,7 +90,7 @@ impl crate::output::polling::RetryableError for Refusal {
 }
 
 /// Ends as a step did.
-pub(crate) fn code(ended: Result<i32, batch_steps::Error>) -> Result<ExitCode> {
+fn code(ended: Result<i32, batch_steps::Error>) -> Result<ExitCode> {
     match ended {
         Ok(code) => Ok(ExitCode::from(u8::try_from(code).unwrap_or(1))),
         Err(error @ (batch_steps::Error::Outside(_) | batch_steps::Error::Usage(_))) => {
