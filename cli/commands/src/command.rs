@@ -118,6 +118,7 @@ pub enum Command {
     Ca(Lazy<security::ca::Action>),
     /// Show the audit log of changes and refused requests.
     Audit(Lazy<security::audit::Options>),
+    #[cfg(target_os = "linux")]
     #[command(flatten)]
     OnAgent(job::on_agent::Command),
 }
@@ -134,6 +135,7 @@ impl Command {
     /// Whether the end of this process is the end of a job.
     pub fn is_task_of_job(&self) -> bool {
         match self {
+            #[cfg(target_os = "linux")]
             Self::OnAgent(command) => command.is_task_of_job(),
             _ => false,
         }
@@ -146,6 +148,7 @@ pub async fn run(command: Command) -> Result<ExitCode> {
         Command::Map(Lazy(options)) => task::map::run(options).await,
         Command::Job(Lazy(options)) => job::run(*options).await,
         Command::Slurm(Lazy(action)) => job::slurm::run(action),
+        #[cfg(target_os = "linux")]
         Command::OnAgent(command) => job::on_agent::run(command).await,
         Command::Apply(Lazy(options)) => services::apply::run(options).await,
         Command::App(Lazy(options)) => services::app::run(*options).await,

@@ -3,6 +3,7 @@
 mod change;
 mod list;
 mod logs;
+#[cfg(target_os = "linux")]
 pub(crate) mod on_agent;
 mod output_file;
 mod policy;

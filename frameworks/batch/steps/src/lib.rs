@@ -10,27 +10,39 @@
 //! connection, and is killed when that connection breaks. Steps need neither the batch framework nor a master.
 //!
 //! A job with one agent begins in [`forked`], and only gets its supervisor when it needs one.
+//!
+//! Agents only run on Linux. On other systems, this crate has the side of `srun` and the other commands.
+
+#![cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "the shared modules also serve the supervisor"))]
 
 mod allocation;
 pub mod control;
+#[cfg(target_os = "linux")]
 pub mod forked;
+#[cfg(target_os = "linux")]
 mod job_output;
 pub mod mpi;
 pub mod process;
 pub mod protocol;
+#[cfg(target_os = "linux")]
 mod release;
 mod remote_shell;
+#[cfg(target_os = "linux")]
 mod script_download;
 mod shell_words;
 pub mod step;
+#[cfg(target_os = "linux")]
 mod supervisor;
 pub mod symlinks;
 mod task_control;
 
 pub use allocation::{Allocation, Host};
+#[cfg(target_os = "linux")]
 pub use job_output::run_with_output;
 pub use remote_shell::{run_all, shell};
+#[cfg(target_os = "linux")]
 pub use script_download::print_script;
+#[cfg(target_os = "linux")]
 pub use supervisor::{serve, supervise};
 
 /// Why a step cannot be run.

@@ -1,8 +1,10 @@
 //! Settings of a job's processes: GPUs, inherited limits and variables, signals, output files, and out-of-memory kills.
 
+#[cfg(target_os = "linux")]
 pub(crate) mod child;
 pub(crate) mod gpus;
 pub mod inherited;
+#[cfg(target_os = "linux")]
 pub(crate) mod oom;
 pub(crate) mod output_file;
 
