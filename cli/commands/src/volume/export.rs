@@ -7,14 +7,13 @@ use anyhow::{Context, Result, anyhow, bail};
 use clap::Args;
 use nix::{
     fcntl::{AT_FDCWD, AtFlags},
-    libc::O_TMPFILE,
     unistd::linkat,
 };
 use proffer_proto::v1::VolumeRecord;
 use std::{
     fs::File,
     io,
-    os::{fd::AsRawFd, unix::fs::OpenOptionsExt},
+    os::fd::AsRawFd,
     path::{Path, PathBuf},
     process::ExitCode,
 };
@@ -80,7 +79,7 @@ struct Draft {
 
 impl Draft {
     fn create(directory: &Path) -> io::Result<Self> {
-        if let Ok(file) = File::options().write(true).mode(0o600).custom_flags(O_TMPFILE).open(directory) {
+        if let Some(file) = create_unnamed(directory) {
             return Ok(Self { file, name: None });
         }
         let (file, name) = NamedTempFile::with_prefix_in(".proffer-export-", directory)?.into_parts();
@@ -100,4 +99,16 @@ impl Draft {
         name.persist(path)?;
         File::open(directory_of(path))?.sync_all()
     }
+}
+
+#[cfg(target_os = "linux")]
+fn create_unnamed(directory: &Path) -> Option<File> {
+    use std::os::unix::fs::OpenOptionsExt;
+    File::options().write(true).mode(0o600).custom_flags(nix::libc::O_TMPFILE).open(directory).ok()
+}
+
+/// Other systems cannot give a name to a file that has none.
+#[cfg(not(target_os = "linux"))]
+fn create_unnamed(_directory: &Path) -> Option<File> {
+    None
 }

@@ -7,8 +7,9 @@ use super::{Attributes, Member, check_depth, names};
 use nix::{
     errno::Errno,
     fcntl::{AT_FDCWD, AtFlags, OFlag, open, openat, renameat},
+    libc::mode_t,
     sys::stat::{Mode, SFlag, fstatat, mkdirat},
-    unistd::{UnlinkatFlags, linkat, mkfifoat, symlinkat, unlinkat},
+    unistd::{UnlinkatFlags, linkat, symlinkat, unlinkat},
 };
 use proffer_os::owner::Owner;
 use std::{
@@ -24,6 +25,12 @@ use std::{
 const WRITE_BYTES: usize = 64 << 10;
 
 const NO_LINK: OFlag = OFlag::O_NOFOLLOW.union(OFlag::O_CLOEXEC);
+
+/// Opens a directory only to reach the names in it, which needs no permission to read it.
+#[cfg(target_os = "linux")]
+const SEARCH: OFlag = OFlag::O_PATH;
+#[cfg(not(target_os = "linux"))]
+const SEARCH: OFlag = OFlag::O_SEARCH;
 
 /// What happens to a directory or a pipe that is at a member's path already.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,7 +67,7 @@ struct Directory {
 impl Tree {
     /// `root` itself may be a link, because it is not named by the archive.
     pub fn open(root: &Path, existing: Existing, owner: Option<Owner>) -> io::Result<Self> {
-        let root = open(root, OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC, Mode::empty())?.into();
+        let root = open(root, SEARCH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC, Mode::empty())?.into();
         let (directories, numbers, open) = Default::default();
         Ok(Self { root, existing, owner, directories, numbers, open, has_owners: true })
     }
@@ -84,7 +91,7 @@ impl Tree {
             }),
             Member::HardLink(target) => self.add_hard_link(path, &names(&target)?),
             Member::Pipe => self.replace(path, |directory, draft| {
-                mkfifoat(directory, draft, Mode::S_IRUSR)?;
+                create_pipe(directory, draft)?;
                 attributes.apply(&openat(directory, draft, OFlag::O_NONBLOCK | NO_LINK, Mode::empty())?.into())
             }),
         }?;
@@ -132,7 +139,7 @@ impl Tree {
 
     fn add_hard_link(&mut self, path: &[OsString], target: &[OsString]) -> io::Result<bool> {
         let (name, above) = split(target)?;
-        let descend = |parent: File, name: &OsString| open_directory(&parent, name, OFlag::O_PATH);
+        let descend = |parent: File, name: &OsString| open_directory(&parent, name, SEARCH);
         let parent = above.iter().try_fold(self.root.try_clone()?, descend)?;
         let find = |directory: &File, name| {
             fstatat(directory, name, AtFlags::AT_SYMLINK_NOFOLLOW).map(|found| (found.st_dev, found.st_ino))
@@ -181,13 +188,13 @@ impl Tree {
     }
 
     /// The same for a directory inside the current one. Returns its number.
-    fn descend(&mut self, name: &OsStr, mode: u32) -> io::Result<usize> {
+    fn descend(&mut self, name: &OsStr, mode: mode_t) -> io::Result<usize> {
         check_depth(self.open.len() + 1)?;
         let is_new = match mkdirat(self.current(), name, Mode::from_bits_truncate(mode)) {
             Err(Errno::EEXIST) => false,
             created => created.map(|()| true)?,
         };
-        let directory = open_directory(self.current(), name, OFlag::O_PATH)?;
+        let directory = open_directory(self.current(), name, SEARCH)?;
         let parent = self.open.last().map(|(number, _)| *number);
         let number = *self.numbers.entry((parent, name.to_owned())).or_insert_with(|| {
             let attributes =
@@ -207,6 +214,17 @@ impl Tree {
 fn split(path: &[OsString]) -> io::Result<(&OsStr, &[OsString])> {
     let (name, above) = path.split_last().ok_or_else(|| io::Error::other("it has no name"))?;
     Ok((name, above))
+}
+
+#[cfg(target_os = "linux")]
+fn create_pipe(directory: &File, name: &str) -> io::Result<()> {
+    Ok(nix::unistd::mkfifoat(directory, name, Mode::S_IRUSR)?)
+}
+
+/// macOS has `mkfifoat` only since version 13. Its clients need no pipes, because copies leave them out.
+#[cfg(not(target_os = "linux"))]
+fn create_pipe(_directory: &File, _name: &str) -> io::Result<()> {
+    Err(io::Error::new(io::ErrorKind::Unsupported, "named pipes can only be unpacked on Linux"))
 }
 
 fn open_directory(parent: &File, name: &OsStr, access: OFlag) -> io::Result<File> {

@@ -1,11 +1,8 @@
 //! Warns if the agents probably cannot see the submitter's files.
 
 use batch_steps::mpi::is_this_machine;
-use nix::sys::statfs::statfs;
+use nix::sys::statfs::{Statfs, statfs};
 use std::path::Path;
-
-/// The kernel's numbers of file systems that belong to one machine: ext2 to ext4, XFS, Btrfs, ZFS, F2FS, tmpfs, overlayfs.
-const LOCAL: [u32; 7] = [0xef53, 0x5846_5342, 0x9123_683e, 0x2fc1_2fc1, 0xf2f5_2010, 0x0102_1994, 0x794c_7630];
 
 /// The directories that this machine serves through NFS, one per line.
 const EXPORTS: &str = "/var/lib/nfs/etab";
@@ -19,11 +16,24 @@ pub(super) fn warning(directory: &Path, hosts: &[String]) -> Option<String> {
     let exports = std::fs::read_to_string(EXPORTS).unwrap_or_default();
     let is_exported =
         exports.lines().filter_map(|line| line.split_whitespace().next()).any(|top| directory.starts_with(top));
-    if is_exported || !LOCAL.contains(&(system.filesystem_type().0 as u32)) {
+    if is_exported || !is_local(&system) {
         return None;
     }
     let other = hosts.iter().find(|host| !is_this_machine(host))?;
     Some(format!("{shown} is on a local disk, which agent {other} does not share; use --chdir with a shared directory"))
+}
+
+/// Whether a file system belongs to one machine.
+#[cfg(target_os = "linux")]
+fn is_local(system: &Statfs) -> bool {
+    /// The kernel's numbers of ext2 to ext4, XFS, Btrfs, ZFS, F2FS, tmpfs and overlayfs.
+    const LOCAL: [u32; 7] = [0xef53, 0x5846_5342, 0x9123_683e, 0x2fc1_2fc1, 0xf2f5_2010, 0x0102_1994, 0x794c_7630];
+    LOCAL.contains(&(system.filesystem_type().0 as u32))
+}
+
+#[cfg(target_os = "macos")]
+fn is_local(system: &Statfs) -> bool {
+    ["apfs", "hfs"].contains(&system.filesystem_type_name())
 }
 
 #[cfg(test)]

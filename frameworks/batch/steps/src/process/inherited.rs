@@ -3,7 +3,7 @@
 use super::gpus;
 use batch_api::slurm::{Inherited, Variables};
 use nix::sys::{
-    resource::{Resource, getrlimit, setrlimit},
+    resource::{Resource, getrlimit},
     stat::{Mode, umask},
 };
 
@@ -33,8 +33,9 @@ pub(crate) const LOCAL: [&str; 21] = [
 ];
 
 /// The limits that scripts usually raise. Those of cpu time and memory belong to the login machine and stay there.
-const LIMITS: [(&str, Resource); 4] = [
+const LIMITS: &[(&str, Resource)] = &[
     ("CORE", Resource::RLIMIT_CORE),
+    #[cfg(target_os = "linux")]
     ("MEMLOCK", Resource::RLIMIT_MEMLOCK),
     ("NOFILE", Resource::RLIMIT_NOFILE),
     ("STACK", Resource::RLIMIT_STACK),
@@ -60,19 +61,21 @@ pub fn own() -> Inherited {
     let mask = umask(Mode::from_bits_truncate(0o077));
     umask(mask);
     let limits = LIMITS.iter().filter_map(|(name, resource)| Some(((*name).to_owned(), getrlimit(*resource).ok()?.0)));
-    Inherited { umask: Some(mask.bits()), limits: limits.collect() }
+    #[cfg_attr(target_os = "linux", expect(clippy::useless_conversion, reason = "a mode has 16 bits on macOS"))]
+    Inherited { umask: Some(mask.bits().into()), limits: limits.collect() }
 }
 
 /// Applies the settings to this process, as far as its hard limits allow. Safe between fork and exec.
+#[cfg(target_os = "linux")]
 pub(crate) fn apply(inherited: &Inherited) {
     if let Some(mask) = inherited.umask {
         umask(Mode::from_bits_truncate(mask));
     }
-    for (name, resource) in LIMITS {
+    for &(name, resource) in LIMITS {
         if let (Some(wanted), Ok((soft, hard))) = (inherited.limits.get(name), getrlimit(resource)) {
             // Fast networks need the agent's large amount of locked memory.
             let least = if resource == Resource::RLIMIT_MEMLOCK { soft } else { 0 };
-            let _ = setrlimit(resource, (*wanted).clamp(least, hard), hard);
+            let _ = nix::sys::resource::setrlimit(resource, (*wanted).clamp(least, hard), hard);
         }
     }
 }

@@ -61,6 +61,9 @@ pub(crate) fn socket_name(key: &str, node: usize) -> String {
 pub(crate) fn over_tcp(stream: TcpStream) -> io::Result<Plain> {
     stream.set_nodelay(true)?;
     setsockopt(&stream, sockopt::KeepAlive, &true)?;
+    #[cfg(target_os = "macos")]
+    setsockopt(&stream, sockopt::TcpKeepAlive, &KEEPALIVE_SECONDS)?;
+    #[cfg(not(target_os = "macos"))]
     setsockopt(&stream, sockopt::TcpKeepIdle, &KEEPALIVE_SECONDS)?;
     setsockopt(&stream, sockopt::TcpKeepInterval, &KEEPALIVE_INTERVAL_SECONDS)?;
     Ok(Either::Right(stream))
