@@ -398,5 +398,5 @@ fn addresses(masters: &[MasterAddress]) -> Vec<String> {
 
 /// This machine's hostname, for display. Returns an empty string if the hostname cannot be read.
 fn hostname() -> String {
-    std::fs::read_to_string("/proc/sys/kernel/hostname").map(|name| name.trim().to_owned()).unwrap_or_default()
+    nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok()).unwrap_or_default()
 }

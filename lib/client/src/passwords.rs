@@ -1,6 +1,6 @@
 //! Passwords in addresses, such as `zk://user:password@host/path`, and where nobody should see them.
 
-use std::{env, fs, ops::Range, ptr};
+use std::{env, ops::Range};
 
 /// Replacement for passwords.
 const HIDDEN: &str = "***";
@@ -54,15 +54,38 @@ pub fn hide_in_arguments() {
     {
         return;
     }
+    overwrite_arguments();
+}
+
+#[cfg(not(target_os = "macos"))]
+fn overwrite_arguments() {
     let Some(arguments) = argument_list() else { return };
-    let start = ptr::with_exposed_provenance_mut::<u8>(arguments.start);
+    let start = std::ptr::with_exposed_provenance_mut::<u8>(arguments.start);
     let length = arguments.len();
     // SAFETY: the kernel says that this is where the arguments of this process are, and what stands there was read through
     // the kernel a moment ago. Nobody else writes there, and only letters are replaced, so that all texts keep their ends.
     #[expect(unsafe_code, reason = "the argument list that others see is memory of this process")]
     let memory = unsafe { std::slice::from_raw_parts_mut(start, length) };
-    if fs::read("/proc/self/cmdline").is_ok_and(|seen| seen[..] == *memory) {
+    if std::fs::read("/proc/self/cmdline").is_ok_and(|seen| seen[..] == *memory) {
         hide_in_list(memory);
+    }
+}
+
+#[cfg(target_os = "macos")]
+#[expect(unsafe_code, reason = "the argument list that others see is memory of this process")]
+fn overwrite_arguments() {
+    use std::ffi::{CStr, c_char};
+    unsafe extern "C" {
+        fn _NSGetArgv() -> *mut *mut *mut c_char;
+    }
+    // SAFETY: the list ends with a null pointer, and each argument with a zero, which stays. No other thread exists yet.
+    unsafe {
+        let mut argument = *_NSGetArgv();
+        while !(*argument).is_null() {
+            let length = CStr::from_ptr(*argument).count_bytes();
+            hide_in_list(std::slice::from_raw_parts_mut((*argument).cast(), length));
+            argument = argument.add(1);
+        }
     }
 }
 
@@ -80,8 +103,9 @@ fn secrets_of_argument(text: &str) -> impl Iterator<Item = Range<usize>> {
 }
 
 /// The addresses in memory of the first byte of the arguments and of the one after the last.
+#[cfg(not(target_os = "macos"))]
 fn argument_list() -> Option<Range<usize>> {
-    let stat = fs::read_to_string("/proc/self/stat").ok()?;
+    let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
     // The fields are counted from the one behind the name in parentheses, which is the third.
     let mut fields = stat.rsplit_once(')')?.1.split_ascii_whitespace().skip(48 - 3);
     let range = fields.next()?.parse().ok()?..fields.next()?.parse().ok()?;
@@ -180,9 +204,10 @@ mod tests {
     }
 
     #[test]
+    #[cfg(not(target_os = "macos"))]
     fn the_argument_list_is_found() {
         let list = argument_list().unwrap();
-        assert_eq!(list.len(), fs::read("/proc/self/cmdline").unwrap().len());
+        assert_eq!(list.len(), std::fs::read("/proc/self/cmdline").unwrap().len());
         hide_in_arguments();
     }
 }

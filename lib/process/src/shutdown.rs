@@ -1,6 +1,7 @@
 //! The end of a process on request.
 
-use std::time::Duration;
+use nix::libc;
+use std::{mem, ptr, time::Duration};
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
     time::Instant,
@@ -96,11 +97,13 @@ async fn hung_up(hangup: &mut Option<Signal>) {
 }
 
 /// Whether this process was started with the signal ignored.
+#[expect(unsafe_code, reason = "the safe form cannot read a signal's action without changing it")]
 fn is_ignored(signal: SignalKind) -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or_default();
-    (mask >> (signal.as_raw_value() - 1)) & 1 == 1
+    // SAFETY: all fields of the structure may be zero.
+    let mut action: libc::sigaction = unsafe { mem::zeroed() };
+    // SAFETY: without a new action, the call only writes the present one to `action`.
+    let result = unsafe { libc::sigaction(signal.as_raw_value(), ptr::null(), &raw mut action) };
+    result == 0 && action.sa_sigaction == libc::SIG_IGN
 }
 
 /// A token that is cancelled by the first SIGINT, SIGTERM or SIGHUP. Further signals change nothing, except Ctrl-C after

@@ -23,6 +23,9 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 /// Without free file descriptors, trying again at once would only spin.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
+/// The directory that lists the descriptors of this process.
+const DESCRIPTORS: &str = if cfg!(target_os = "linux") { "/proc/self/fd" } else { "/dev/fd" };
+
 /// One loopback port for each server. They close when this is dropped.
 pub(super) struct Tunnels {
     /// In the order of the servers.
@@ -76,7 +79,7 @@ fn is_own(from: SocketAddr, to: SocketAddr) -> io::Result<bool> {
     let is = |end: nix::Result<SockaddrIn>, wanted: SocketAddr| {
         end.is_ok_and(|end| SocketAddr::from((end.ip(), end.port())) == wanted)
     };
-    let files = fs::read_dir("/proc/self/fd")?.flatten();
+    let files = fs::read_dir(DESCRIPTORS)?.flatten();
     let mut descriptors = files.filter_map(|file| file.file_name().to_str()?.parse::<RawFd>().ok());
     Ok(descriptors.any(|descriptor| is(getsockname(descriptor), from) && is(getpeername(descriptor), to)))
 }
