@@ -135,7 +135,7 @@ pub fn stream(
     })
 }
 
-/// Whether another person listens at the loopback address of a login's master. Only TLS shows that it is that master.
+/// Whether another person may listen at the loopback address of a login's master. Only TLS shows that it is that master.
 fn is_taken_over(host: &str, port: u16) -> bool {
     let address = format!("{host}:{port}");
     is_loopback(host) && logins::has_master(&address) && listeners::other_person(&address).is_some()

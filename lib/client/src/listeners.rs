@@ -22,6 +22,15 @@ pub(crate) struct Listener {
     pub(crate) uid: u32,
 }
 
+/// Why a loopback address is not known to be the user's own or the machine's.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum OtherPerson {
+    #[error("it belongs to another Unix user (id {uid}); to use that cluster, name its master in PROFFER_MASTER")]
+    Known { uid: u32 },
+    #[error("this system does not show which user listens there; name the cluster's master in PROFFER_MASTER")]
+    Possible,
+}
+
 impl Listener {
     /// None: the row is no listener's.
     fn parse(row: &str) -> Option<Self> {
@@ -53,14 +62,18 @@ pub(crate) fn on_port(port: u16) -> Vec<Listener> {
     listeners
 }
 
-/// The Unix id of another person who listens at this loopback `host:port`. Root and system users are no persons: their
+/// Another person who listens at this loopback `host:port`. Root and system users are no persons: their
 /// servers, such as those of the Debian package, are meant for the whole machine.
-pub(crate) fn other_person(address: &str) -> Option<u32> {
+pub(crate) fn other_person(address: &str) -> Option<OtherPerson> {
     let (host, port) = address.rsplit_once(':').filter(|(host, _)| is_loopback(host))?;
+    if !cfg!(target_os = "linux") {
+        return Some(OtherPerson::Possible);
+    }
     let own = own_uid()?;
     let uid_min = uid_min(&fs::read_to_string("/etc/login.defs").unwrap_or_default());
     let serving = on_port(port.parse().ok()?).into_iter().filter(|listener| listener.serves(host));
-    serving.map(|listener| listener.uid).find(|uid| *uid != own && *uid >= uid_min)
+    let uid = serving.map(|listener| listener.uid).find(|uid| *uid != own && *uid >= uid_min)?;
+    Some(OtherPerson::Known { uid })
 }
 
 /// The kernel prints an address as 32-bit words in the machine's byte order.

@@ -1,12 +1,13 @@
 //! Finds an instance of marathon-lite, the batch framework or the Docker front.
 
 use super::{
-    Description, Discovery, FAILOVER_TIME, NotFound, OtherPerson, RESTART_TIME, Source, Unreachable, distinct,
+    Description, Discovery, FAILOVER_TIME, NotFound, RESTART_TIME, Source, Unreachable, distinct,
     known::{Framework, KnownCluster},
     lock,
     race::{Race, STAGGER_DELAY},
 };
 use crate::api_address::ApiAddress;
+use crate::listeners::{OtherPerson, other_person};
 use futures_util::future::BoxFuture;
 use futures_util::{
     FutureExt,
@@ -375,7 +376,7 @@ impl Instances {
         listing: &Listing,
     ) -> Result<(), Unsuitable> {
         if self.masters.as_ref().is_none_or(Discovery::is_default) {
-            return OtherPerson::at(&address.authority()).map_or(Ok(()), |owner| Err(Unsuitable::OtherPerson(owner)));
+            return other_person(&address.authority()).map_or(Ok(()), |owner| Err(Unsuitable::OtherPerson(owner)));
         }
         match description {
             Some(description) if listing.cluster.as_ref() == Some(&description.cluster) => Ok(()),

@@ -34,19 +34,6 @@ pub use store::{Store, VARIABLE};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Why a client that knows no cluster does not use a server.
-#[derive(Debug, thiserror::Error)]
-#[error("it belongs to another Unix user (id {uid}); to use that cluster, name its master in PROFFER_MASTER")]
-struct OtherPerson {
-    uid: u32,
-}
-
-impl OtherPerson {
-    fn at(address: &str) -> Option<Self> {
-        crate::listeners::other_person(address).map(|uid| Self { uid })
-    }
-}
-
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,7 +1,7 @@
 //! One search for the leading master, among the given and the stored addresses.
 
 use super::{
-    Discovery, FAILOVER_TIME, Leader, NotFound, OtherPerson, RESTART_TIME, Source,
+    Discovery, FAILOVER_TIME, Leader, NotFound, RESTART_TIME, Source,
     known::KnownCluster,
     probe::{Reply, probe},
     race::Race,
@@ -101,7 +101,7 @@ impl<'a> Search<'a> {
 
     async fn ask(&self, address: String) -> Reply {
         if self.discovery.is_default()
-            && let Some(owner) = OtherPerson::at(&address)
+            && let Some(owner) = crate::listeners::other_person(&address)
         {
             return Reply::Failed(owner.to_string());
         }
