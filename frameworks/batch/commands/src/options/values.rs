@@ -1,7 +1,7 @@
 //! Parses the values of options, such as time limits, memory sizes, GPUs and signals, in Slurm's notations too.
 
 use batch_api::slurm::Warning;
-use nix::sys::signal::Signal;
+use batch_steps::protocol::signals;
 use std::{collections::BTreeMap, str::FromStr, time::Duration};
 
 /// How long a job may run: `90s`, `2h 30m`; or as with Slurm `30` (minutes), `1:30:00`, `2-12:00:00`. Zero means unlimited.
@@ -160,8 +160,8 @@ impl FromStr for SignalNumber {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, &'static str> {
-        let named = format!("SIG{}", text.to_ascii_uppercase().trim_start_matches("SIG")).parse::<Signal>().ok();
-        let number = named.map(|signal| signal as i32).or(text.parse().ok()).filter(|number| (1..=64).contains(number));
+        let named = signals::number(&format!("SIG{}", text.to_ascii_uppercase().trim_start_matches("SIG")));
+        let number = named.or(text.parse().ok()).filter(|number| (1..=64).contains(number));
         number.map(Self).ok_or("write a signal such as USR1 or 10")
     }
 }

@@ -3,5 +3,6 @@
 
 pub(crate) mod connection;
 pub mod messages;
+pub mod signals;
 pub(crate) mod tls;
 pub(crate) mod wire;

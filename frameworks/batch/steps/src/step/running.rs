@@ -14,6 +14,7 @@ use crate::{
     mpi::pmi::{Abort, Pmi},
     protocol::{
         messages::Stream,
+        signals,
         wire::{Frame, Kind},
     },
     task_control::is_preempted,
@@ -305,7 +306,8 @@ impl<'a> Running<'a> {
         }
     }
 
-    fn signal_all(&self, signal: i32) {
+    fn signal_all(&self, local: i32) {
+        let Some(signal) = signals::from_local(local) else { return };
         self.tasks.keys().for_each(|rank| self.send(*rank, Kind::Signal, signal.to_string().into_bytes()));
     }
 
@@ -321,6 +323,7 @@ fn describe(status: i32) -> String {
     if status >= 0 {
         return format!("Exited with exit code {status}");
     }
+    let Some(local) = signals::to_local(-status) else { return format!("Signal {}", -status) };
     // SAFETY: the result is a text that stays valid until this thread's next call.
-    unsafe { CStr::from_ptr(libc::strsignal(-status)) }.to_string_lossy().into_owned()
+    unsafe { CStr::from_ptr(libc::strsignal(local)) }.to_string_lossy().into_owned()
 }
