@@ -6,7 +6,6 @@ cd "$(dirname "$0")/.."
 
 target=x86_64-unknown-linux-gnu
 built=$(realpath -m "${CARGO_TARGET_DIR:-target}")
-tools=$built/zig
 features=()
 if [ "${1:-}" = --client ]; then
     features=(--no-default-features)
@@ -14,8 +13,7 @@ if [ "${1:-}" = --client ]; then
     built=$built/client
 fi
 
-[ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
-"$tools/bin/pip" install --quiet --disable-pip-version-check ziglang==0.17.1 cargo-zigbuild==0.24.1 >&2
-PATH=$tools/bin:$PATH cargo zigbuild --locked --profile dist --target "$target.2.17" --target-dir "$built" \
+zig=$(packaging/zig.sh)
+PATH=$zig:$PATH cargo zigbuild --locked --profile dist --target "$target.2.17" --target-dir "$built" \
     -p proffer "${features[@]}" >&2
 echo "$built/$target/dist/proffer"
