@@ -12,7 +12,7 @@ cd "$(dirname "$0")/.."
 
 steps=(
     lint tests packages oldest_python mixed_versions upgrade docker_engines soak sequences operations long_run systemd
-    slurm crates cargo_install fresh_debian
+    slurm crates cargo_install other_systems fresh_debian
 )
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 logs=$target/release-checks
@@ -65,6 +65,7 @@ step_systemd() { binary=$(packaged) && tests/systemd/run.sh "$binary"; }
 step_slurm() { binary=$(packaged) && tests/slurm/run.sh "$binary" && RELEASE=forky tests/slurm/run.sh "$binary"; }
 step_crates() { tests/packaging/crates.sh; }
 step_cargo_install() { tests/packaging/cargo-install.sh; }
+step_other_systems() { tests/packaging/other-systems.sh; }
 step_fresh_debian() { tests/fresh-debian.sh user && tests/fresh-debian.sh packages; }
 
 case ${1:-} in
