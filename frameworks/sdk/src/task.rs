@@ -2,6 +2,7 @@
 
 mod amounts;
 mod container;
+mod health;
 
 use crate::{
     TaskInfo,
@@ -10,14 +11,14 @@ use crate::{
 use proto_types::{
     KillPolicy, Labels, Login, ResourceName, Resources, TaskId, TaskOptions, VolumeId,
     container::{Container, Docker},
-    health::{HealthCheck, Probe},
+    health::HealthCheck,
     ipc::PrivateIpc,
     limits::ResourceLimits,
     resources::{Kind, Ranges, Resource, Value},
     successors::SUCCESSOR_OF,
     task::{Command, Directory, DirectorySource, Discovery, JOB_LABEL, OWNER_LABEL, PATH_LABEL, Uri},
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 /// Builds the description of a task.
 #[derive(Debug, Clone)]
@@ -185,33 +186,6 @@ impl TaskBuilder {
     pub fn resources(mut self, resources: &Resources) -> Self {
         self.resources.add(resources);
         self
-    }
-
-    /// Sets the health check. Use this if the `healthy_` methods lack an option that you need.
-    #[must_use]
-    pub fn health_check(mut self, check: HealthCheck) -> Self {
-        self.health_check = Some(check);
-        self
-    }
-
-    /// Sets a health check that runs a shell command at this interval. The task is healthy while the command succeeds.
-    #[must_use]
-    pub fn healthy_while(self, line: impl Into<String>, interval: Duration) -> Self {
-        let probe = Probe::Command { command: vec![line.into()], shell: true, environment: BTreeMap::new() };
-        self.probe(probe, interval)
-    }
-
-    /// Sets a health check that sends a GET request for `path` to 127.0.0.1 once per `interval`. The task is healthy
-    /// while the HTTP status is between 200 and 399.
-    #[must_use]
-    pub fn healthy_over_http(self, port: u16, path: impl Into<String>, interval: Duration) -> Self {
-        self.probe(Probe::Http { scheme: "http".to_owned(), port, path: path.into() }, interval)
-    }
-
-    /// Sets a health check that connects to this port of 127.0.0.1 at this interval.
-    #[must_use]
-    pub fn healthy_over_tcp(self, port: u16, interval: Duration) -> Self {
-        self.probe(Probe::Tcp { port }, interval)
     }
 
     /// Sets the drain time. After a kill, the agent waits this long before it asks the task to stop, so that load
@@ -443,17 +417,6 @@ impl TaskBuilder {
         task.limits()
             .map_err(|why| InvalidTask::Amount { name: "limits", value: format!("{} ({why})", self.limits) })?;
         Ok(task.with_keep_place(self.keep_place).with_demand_id(self.demand_id).with_login(self.login))
-    }
-
-    fn probe(self, probe: Probe, interval: Duration) -> Self {
-        self.health_check(HealthCheck {
-            probe,
-            delay: Duration::ZERO,
-            interval,
-            timeout: Duration::from_secs(20),
-            grace_period: Duration::from_secs(10),
-            consecutive_failures: 3,
-        })
     }
 }
 

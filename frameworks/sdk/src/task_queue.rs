@@ -1,12 +1,15 @@
 //! A queue that launches many tasks in the order in which they were added.
 
+mod entry;
+
 use crate::{
-    AgentId, Context, Offer, Packing, Query, Reason, Rejection, RejectionKind, Resources, Subject, TaskId, TaskInfo,
-    TaskState, TaskStatus,
+    AgentId, Context, Offer, Packing, Query, Rejection, RejectionKind, Resources, Subject, TaskId, TaskInfo, TaskState,
+    TaskStatus,
     handlers::QUEUE_TICKET,
-    queue_file::{QueueFile, StoredTask, launch_id},
+    queue_file::{QueueFile, StoredTask},
     scheduler::warn,
 };
+use entry::{Entry, has_ended};
 use framework_core::{Chains, Question, UserCall};
 use proto_types::weight::Weigh;
 use std::{
@@ -68,20 +71,6 @@ pub struct TaskQueue {
     corrections: HashMap<TaskId, TaskInfo>,
 }
 
-#[derive(Debug)]
-struct Entry {
-    task: TaskInfo,
-    /// How many task ids the launches of this task have used up. Each retry after an accepted launch needs a new id.
-    launches: u32,
-    reuses_id: bool,
-    /// If this task was launched as a successor, the id of the first task in the sequence that this task waits behind.
-    follows: Option<TaskId>,
-    has_run: bool,
-    /// Whether the task's launch was read from the queue's file, where an earlier scheduler had recorded it. That
-    /// scheduler may have crashed before it sent the launch.
-    is_restored: bool,
-}
-
 /// The tasks for one offer.
 struct Launch {
     agent: AgentId,
@@ -97,38 +86,6 @@ impl Launch {
     }
 }
 
-impl Entry {
-    fn next_id(&self) -> Option<TaskId> {
-        launch_id(&self.task.id, self.launches + 1)
-    }
-
-    /// Handles a rejected launch, and returns whether the task itself is at fault. Unless the master rejected the
-    /// launch as invalid, the next launch reuses the same task id, because the scheduler may have stored that id.
-    fn reject(&mut self, kind: RejectionKind) -> bool {
-        let was_reused = std::mem::replace(&mut self.reuses_id, kind != RejectionKind::Invalid);
-        if self.reuses_id {
-            self.launches -= 1;
-        }
-        // If the rejected launch reused an id, `Invalid` need not be the task's fault. A reconciliation may have
-        // reported that id as ended in the meantime, which makes the id invalid.
-        kind == RejectionKind::Unauthorized || (kind == RejectionKind::Invalid && !was_reused)
-    }
-
-    /// Whether the task never ran because of the cluster. Either the cluster ended the task before it started, or the
-    /// cluster lost the task while the task was waiting on its agent.
-    fn was_dropped(&self, status: &TaskStatus) -> bool {
-        let by_cluster = match status.state {
-            TaskState::Dropped => true,
-            TaskState::Unknown | TaskState::Gone | TaskState::GoneByOperator if self.is_restored => true,
-            _ if self.follows.is_none() => false,
-            TaskState::Killed => matches!(status.reason, Some(Reason::AgentDraining | Reason::ContainerPreempted)),
-            TaskState::Finished | TaskState::Failed | TaskState::Error => false,
-            state => state == TaskState::Unreachable || has_ended(state),
-        };
-        by_cluster && !self.has_run && status.exit_code.is_none() && status.signal.is_none()
-    }
-}
-
 /// Returns a copy of the offer without the reservations that contain an offered volume. The resources of such a
 /// reservation must stay free for the task that uses the volume. Returns `None` if the offer has no volume.
 fn without_volume_reservations(offer: &Offer) -> Option<Offer> {
@@ -136,10 +93,6 @@ fn without_volume_reservations(offer: &Offer) -> Option<Offer> {
     let kept: Vec<_> = volumes.map(|resource| &resource.kind.reservation).collect();
     let others = offer.resources.iter().filter(|resource| !kept.contains(&&resource.kind.reservation));
     (!kept.is_empty()).then(|| Offer { resources: others.cloned().collect(), ..offer.clone() })
-}
-
-fn has_ended(state: TaskState) -> bool {
-    state.is_terminal() || state == TaskState::Unknown
 }
 
 impl TaskQueue {

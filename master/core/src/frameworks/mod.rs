@@ -1,6 +1,7 @@
 //! The table of frameworks. The submodules handle subscriptions, sessions, calls and teardown.
 
 pub(crate) mod active_scheduler;
+mod failover;
 mod hand_over;
 mod name_ranks;
 pub(crate) mod named;

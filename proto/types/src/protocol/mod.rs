@@ -7,6 +7,7 @@ mod explanation;
 pub mod files;
 pub mod link;
 pub mod reconcile;
+mod refusal;
 pub mod refusal_code;
 pub(crate) mod scheduler_event;
 pub mod scheduling;
