@@ -3,7 +3,7 @@
 use super::{
     Failure, audit, body,
     caller::Identified,
-    progress::{check_agents, submit_reply},
+    progress::{shortage, submit_reply},
 };
 use crate::term::Term;
 use access::Identity;
@@ -245,27 +245,19 @@ struct MasterExplanation {
     code: String,
 }
 
-/// What the master says of agents, if a job waits for room on one.
+/// Why no agent takes a job that only waits for free resources.
 async fn explain(term: &Term, view: &View, id: JobId) -> Option<MasterExplanation> {
     let lacks_room = |job: &Job| job.may_start(now().wall.0) && view.held_by_policy(job, now().wall.0).is_none();
     let job = view.jobs.get(&id).filter(|job| view.subscribed && lacks_room(job))?;
+    // The framework's own verdict comes first, because the master only judges one task, without the job's constraints.
+    if let Some(text) = shortage(term, view, job).await {
+        return Some(MasterExplanation { text, code: IMPOSSIBLE.to_owned() });
+    }
     let subject = Subject::Shape { resources: job.spec.least_resources(), role: None };
     let explanation = term.framework().explain(subject).await.ok()?;
-    // The weightiest one; that the framework itself refused what does not do is none.
-    let reason = explanation.reasons.into_iter().next();
-    // The master only judges one task, without the job's constraints.
-    if reason.as_ref().is_none_or(|reason| reason.code != IMPOSSIBLE)
-        && let Some(warning) = check_agents(term, job).await.warning
-    {
-        return Some(MasterExplanation { text: warning.rsplit(": ").next()?.to_owned(), code: IMPOSSIBLE.to_owned() });
-    }
-    let reason = reason?;
-    if reason.code != IMPOSSIBLE {
-        return Some(MasterExplanation { text: reason.message, code: reason.code.into_owned() });
-    }
-    // The master's verdict is about one task; this is about the job.
-    let numbers = reason.message.split("; it will never").next().unwrap_or_default();
-    Some(MasterExplanation { text: format!("{numbers}, so it will never start"), code: IMPOSSIBLE.to_owned() })
+    // The master lists the most important reason first.
+    let reason = explanation.reasons.into_iter().next()?;
+    Some(MasterExplanation { text: reason.message, code: reason.code.into_owned() })
 }
 
 pub(super) async fn read_spec(term: &Term, caller: &Identified, body: Body) -> Result<Spec, Failure> {

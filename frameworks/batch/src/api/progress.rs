@@ -7,7 +7,7 @@ use axum::{
     extract::{Path, Query},
 };
 use batch_api::{JobId, Progress, Submitted};
-use batch_core::Job;
+use batch_core::{Job, View};
 use serde::Deserialize;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -89,7 +89,7 @@ pub(super) async fn submit_reply(term: &Term, job: &Job) -> Submitted {
 }
 
 /// The hosts that a job may get, and a warning if it can never start. Both stay empty until a master has listed the agents.
-pub(super) async fn check_agents(term: &Term, job: &Job) -> Submitted {
+async fn check_agents(term: &Term, job: &Job) -> Submitted {
     let mut fit = Submitted { id: job.id, warning: None, hosts: Vec::new() };
     let view = term.view();
     for age in AGES {
@@ -104,4 +104,14 @@ pub(super) async fn check_agents(term: &Term, job: &Job) -> Submitted {
         }
     }
     fit
+}
+
+/// What the agents lack for a job that can never start. None if it can, or if no master has listed the agents.
+pub(super) async fn shortage(term: &Term, view: &View, job: &Job) -> Option<String> {
+    let mut shortage = None;
+    for age in AGES {
+        let Some(agents) = term.known_agents(age, MASTER_TIMEOUT).await else { break };
+        shortage = Some(view.shortage(job, agents.iter().map(|agent| &agent.info))?);
+    }
+    shortage
 }

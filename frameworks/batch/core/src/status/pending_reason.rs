@@ -136,20 +136,33 @@ impl View {
     /// As [`Job::unsatisfiable`], within each of the job's partitions and its reservation.
     #[must_use]
     pub fn unsatisfiable<'a>(&self, job: &Job, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Option<String> {
+        self.in_each_partition(job, agents, |own| job.unsatisfiable(own.iter().copied()))
+    }
+
+    /// As [`Self::unsatisfiable`], but without the job's needs, for a text that has already named them.
+    #[must_use]
+    pub fn shortage<'a>(&self, job: &Job, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Option<String> {
+        self.in_each_partition(job, agents, |own| job.shortage(own.iter().copied()))
+    }
+
+    /// Joins the obstacles that `obstacle` finds among the agents of each partition. None if one partition has none.
+    fn in_each_partition<'a>(
+        &self,
+        job: &Job,
+        agents: impl Iterator<Item = &'a AgentInfo> + Clone,
+        obstacle: impl Fn(&[&'a AgentInfo]) -> Option<String>,
+    ) -> Option<String> {
         agents.clone().next()?;
-        let in_partition = |partition: Option<&str>| {
-            let own = agents.clone().filter(|agent| self.is_among(&job.spec, partition, agent));
-            let Some(area) = self.area(job, partition) else { return job.unsatisfiable(own) };
-            match own.clone().next() {
-                Some(_) => job.unsatisfiable(own).map(|why| format!("in {area}: {why}")),
-                None => Some(format!("there is no agent in {area}")),
-            }
-        };
-        self.partitions_for(&job.spec)
-            .into_iter()
-            .map(in_partition)
-            .collect::<Option<Vec<_>>>()
-            .map(|all| all.join("; "))
+        let mut obstacles = Vec::new();
+        for partition in self.partitions_for(&job.spec) {
+            let own: Vec<_> = agents.clone().filter(|agent| self.is_among(&job.spec, partition, agent)).collect();
+            obstacles.push(match self.area(job, partition) {
+                None => obstacle(&own)?,
+                Some(area) if own.is_empty() => format!("there is no agent in {area}"),
+                Some(area) => format!("in {area}: {}", obstacle(&own)?),
+            });
+        }
+        Some(obstacles.join("; "))
     }
 
     /// Names the part of the cluster to which a job is bound. None if it is all of it.
@@ -192,6 +205,12 @@ impl Job {
     /// Why the job would not fit on these agents even if they were empty, with numbers. None if it would.
     #[must_use]
     pub fn unsatisfiable<'a>(&self, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Option<String> {
+        let shortage = self.shortage(agents)?;
+        Some(format!("{}: {shortage}", needs(self)))
+    }
+
+    /// What these agents lack for the job even if they are empty. None if the job fits.
+    fn shortage<'a>(&self, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Option<String> {
         let element = Needs::of(&self.spec);
         let fit = |info: &AgentInfo| {
             element.fits(&NodeResources { info, free: &info.resources.quantities(), is_whole: true })
@@ -206,9 +225,8 @@ impl Job {
         let gpu = if gpus.milli() == 1000 { "GPU" } else { "GPUs" };
         let suitable = fits.iter().filter(|(_, count)| *count > 0).count();
         Some(format!(
-            "{}: {suitable} of {} can run one of its tasks, and none has more than {cpus} {cpu}, {mem} MiB or \
+            "{suitable} of {} can run one of its tasks, and none has more than {cpus} {cpu}, {mem} MiB or \
              {gpus} {gpu}, so it will never start",
-            needs(self),
             wording::count(fits.len() as u64, "agent")
         ))
     }
