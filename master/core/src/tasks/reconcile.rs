@@ -65,7 +65,7 @@ impl Master {
 
     fn synthetic_status(&self, task: &TaskId, state: TaskState, agent: Option<&AgentId>) -> TaskStatus {
         let message = match state {
-            TaskState::Gone => "its agent is connected but does not have the task",
+            TaskState::Gone => "its agent does not have the task",
             TaskState::Unreachable => "its agent does not answer",
             TaskState::GoneByOperator => "its agent is gone",
             _ => "there is no such task",
