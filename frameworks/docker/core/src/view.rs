@@ -116,8 +116,12 @@ pub(crate) fn has_engine_attribute(info: &AgentInfo) -> bool {
 impl View {
     /// The reasons why agents that should have an engine do not report.
     pub fn missing_engines(&self) -> impl Iterator<Item = String> {
-        let expected = self.nodes.values().filter(|node| node.should_have_engine() && !node.is_reporting());
-        expected.filter_map(|node| node.why_unavailable())
+        self.absent_engines().filter_map(|node| node.why_unavailable())
+    }
+
+    /// The agents whose engines are expected back.
+    pub(crate) fn absent_engines(&self) -> impl Iterator<Item = &Arc<Node>> {
+        self.nodes.values().filter(|node| node.should_have_engine() && !node.is_reporting())
     }
 
     /// The value of the label [`docker_front_api::labels::POOL`]. It is empty until the first subscription.
@@ -152,10 +156,15 @@ impl View {
     /// The agent for builds, pulls and loads. It is the oldest one that meets the constraints, so its cache is reused.
     pub fn build_agent(&self, conditions: &Conditions) -> Result<&Arc<Node>, Refusal> {
         self.engines().next().ok_or_else(|| self.no_engine())?;
-        let allowed = self.engines().filter(|node| conditions.unmet_constraint(node).is_none());
-        allowed
-            .min_by_key(|node| (conditions.unmet_wishes(node), node.joined))
-            .ok_or_else(|| Refusal::Unsatisfiable(format!("no agent meets {conditions}")))
+        let is_allowed = |node: &&Arc<Node>| conditions.unmet_constraint(node).is_none();
+        let allowed = self.engines().filter(is_allowed);
+        if let Some(node) = allowed.min_by_key(|node| (conditions.unmet_wishes(node), node.joined)) {
+            return Ok(node);
+        }
+        match self.absent_engines().filter(is_allowed).find_map(|node| node.why_unavailable()) {
+            Some(why) => Err(Refusal::Unavailable(why)),
+            None => Err(Refusal::Unsatisfiable(format!("no agent meets {conditions}"))),
+        }
     }
 
     /// An agent whose engine can create overlay networks.

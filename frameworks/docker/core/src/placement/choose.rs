@@ -8,7 +8,7 @@ use framework_core::{
     placement::{Candidate, Strategy},
 };
 use proto_types::{AgentId, ResourceName, Scalar};
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// The offers of several agents can arrive one by one. A container waits this long for a better agent that had room.
 pub(super) const BETTER_OFFER_WITHIN: Duration = Duration::from_millis(150);
@@ -43,7 +43,7 @@ struct Drawbacks {
 
 impl Pool {
     pub(super) fn allowed_agents(&self, placement: &Placement, pins: &Pins) -> Vec<Allowed<'_>> {
-        let mut agents = self.matching_agents(placement, pins);
+        let mut agents = self.matching_agents(self.view.engines(), placement, pins);
         agents.retain(|one| self.closed_partition(placement, one.node).is_none());
         agents
     }
@@ -53,7 +53,12 @@ impl Pool {
         Budgets::closed_partition(&self.policies, Owner::user(&placement.owner)?, &node.info)
     }
 
-    pub(super) fn matching_agents(&self, placement: &Placement, pins: &Pins) -> Vec<Allowed<'_>> {
+    pub(super) fn matching_agents<'a>(
+        &self,
+        nodes: impl Iterator<Item = &'a Arc<Node>>,
+        placement: &Placement,
+        pins: &Pins,
+    ) -> Vec<Allowed<'a>> {
         let conditions = &placement.conditions;
         let needs_swarm = pins.overlay().is_some();
         let matching = |affinity| (affinity, self.agents_matching(&placement.owner, affinity));
@@ -62,7 +67,7 @@ impl Pool {
             let selected = affinities.iter().filter(|(affinity, _)| affinity.is_wish == wishes);
             selected.filter(|(affinity, agents)| agents.contains(&node.id) == affinity.is_negated).count()
         };
-        (self.view.engines())
+        nodes
             .filter(|node| pins.agent.as_ref().is_none_or(|(agent, _)| *agent == node.id))
             .filter(|node| !needs_swarm || node.engine.is_in_swarm())
             .filter(|node| conditions.unmet_constraint(node).is_none() && unmet(node, false) == 0)

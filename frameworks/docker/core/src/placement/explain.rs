@@ -38,12 +38,16 @@ impl Pool {
             .map_or_else(String::new, |(agent, what)| format!("{what} is on {}; ", self.view.hostname(agent)));
         let nodes: Vec<&Node> = self.allowed_agents(placement, &pins).iter().map(|allowed| allowed.node).collect();
         if nodes.is_empty() {
-            let matching = self.matching_agents(placement, &pins);
+            let matching = self.matching_agents(self.view.engines(), placement, &pins);
             if let Some(partition) = matching.iter().find_map(|one| self.closed_partition(placement, one.node)) {
                 let why = format!(
                     "{pinned}the job policy closes all possible agents to you, such as the partition {partition}"
                 );
                 return Err(Refusal::Unsatisfiable(why));
+            }
+            let absent = self.matching_agents(self.view.absent_engines(), placement, &pins);
+            if let Some(why) = absent.iter().find_map(|allowed| allowed.node.why_unavailable()) {
+                return Err(Refusal::Unavailable(why));
             }
             let swarm =
                 pins.overlay().map(|network| format!("has joined the swarm of overlay network {}", network.name));

@@ -4,7 +4,7 @@ use crate::{
     agent::Agent,
     world::{AGENT, WITH_ENGINE, World, container, refusal},
 };
-use docker_front_core::{Amounts, Answer, Command, Conditions, ContainerState, Image, NodeReport, Placement};
+use docker_front_core::{Amounts, Answer, Command, Conditions, ContainerState, Image, NodeReport, Placement, Refusal};
 use framework_core::placement::Strategy;
 use serde_json::json;
 
@@ -86,6 +86,20 @@ fn a_full_cluster_answers_with_numbers_and_serves_who_fits() {
     assert!(world.problems().is_empty());
     let wanted = "503 no room for container first: it needs 3 cpus, and node1 has 0 free; containers do not move";
     assert_eq!(refusal(world.start(&first)), wanted);
+}
+
+#[test]
+fn a_constraint_that_only_an_absent_agent_meets_is_worth_a_retry() {
+    let agents = vec![Agent::new(1, AGENT, WITH_ENGINE), Agent::new(2, AGENT, &format!("{WITH_ENGINE};disk:ssd"))];
+    let mut world = World::idle(agents, |_| {});
+    world.ask(Command::ConnectEngines).unwrap();
+    world.agents[1].is_connected = false;
+    world.agents[1].kill_executor();
+    world.settle();
+    let refused = world.create(with_conditions("fast", &["constraint:disk==ssd"]));
+    assert!(matches!(&refused, Err(Refusal::Unavailable(why)) if why.contains("node2 is away")), "{refused:?}");
+    let conditions = Conditions::parse(["constraint:disk==ssd"]).unwrap();
+    assert!(matches!(world.view().build_agent(&conditions), Err(Refusal::Unavailable(_))));
 }
 
 #[test]
