@@ -27,8 +27,8 @@ pub struct Config {
     pub completed_tasks_max: usize,
     /// How many removed frameworks stay visible to users.
     pub completed_frameworks_max: usize,
-    /// How many tasks that ended before this term stay visible to users. A new leader learns of such tasks
-    /// from the agents.
+    /// A new leader learns from the agents about tasks that ended before its term. This many of them stay visible to
+    /// users.
     pub reported_tasks_max: usize,
     /// How many gone agents the master remembers. The master shows these agents to users, and can tell a framework that
     /// a task on such an agent is gone.

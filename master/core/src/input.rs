@@ -64,8 +64,8 @@ pub enum Input {
 }
 
 impl Input {
-    /// Whether this input changes only tasks and amounts of resources. Such an input changes no state or setting of a
-    /// framework, agent or role. A result of true is only reliable while no agent is draining.
+    /// Whether this input changes only tasks and amounts of resources, and no state or setting of a framework, agent or
+    /// role. Do not rely on this while an agent drains, because the end of a task can complete the drain.
     pub(crate) fn changes_only_tasks_and_amounts(&self) -> bool {
         matches!(
             self,
@@ -125,7 +125,7 @@ pub enum OperatorCall {
     TeardownFramework(FrameworkId),
     /// Makes this user the owner of a framework and of the framework's reservations.
     HandOverFramework(FrameworkId, Principal),
-    /// Like `HandOverFramework`, but called by the framework's owner. The new owner must have agreed first.
+    /// The owner of a framework gives it to this user. The user must have agreed first.
     HandOverOwnFramework(FrameworkId, Principal),
     /// The caller agrees to become the new owner of this framework.
     AcceptFramework(FrameworkId),
@@ -166,7 +166,7 @@ pub enum OperatorCall {
     /// Reads the resource usage of tasks that are not batch jobs. The reply omits the billing periods that ended at or
     /// before the given time.
     ReadOtherWork(proto_types::time::Wall),
-    /// Like `ReadOtherWork`, for a batch framework that wants to bill the usage.
+    /// Reads the resource usage of tasks that are not batch jobs, for a batch framework that wants to bill that usage.
     BillOtherWork {
         after: proto_types::time::Wall,
         framework: String,

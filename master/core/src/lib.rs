@@ -87,7 +87,7 @@ pub struct Master {
     /// When the master last marked an agent as unreachable.
     last_marked_unreachable: Option<Monotonic>,
     missing_agents: Option<MissingAgents>,
-    /// How many more agents must register until half of the agents that this leader waits for have registered.
+    /// A new leader counts down until half of the known agents have registered again. This many are still needed.
     returns_needed: usize,
     unknown_users: agents::unknown_users::UnknownUsers,
     /// The last log entry that removed a framework or marked an agent as lost. A reply that could reveal such a removal

@@ -84,8 +84,8 @@ pub(crate) struct Agent {
     /// The resources that earmarks have saved on this agent for waiting tasks. These resources are not part of `free`.
     pub(crate) kept: Resources,
     pub(crate) free: Resources,
-    /// Whether the planner has earmarks on this agent. If so, the master must give free resources to the earmarks after
-    /// each change of the agent.
+    /// Whether the planner saves resources on this agent for waiting tasks, in so-called earmarks. If so, the earmarks
+    /// get the free resources first whenever the agent changes.
     pub(crate) has_earmarks: bool,
     /// The resources that this agent keeps free for unused guarantees, by role.
     pub(crate) guarantees: Vec<GuaranteePart>,

@@ -21,8 +21,8 @@ pub(crate) struct Conditions {
     pub(crate) present: Vec<AgentCondition>,
     /// When a condition that prevents tasks last began or ended.
     pub(super) since: Wall,
-    /// The frameworks that have tried to launch a task which one of the conditions affects. These frameworks get no
-    /// offers of this agent until the conditions change.
+    /// The frameworks that get no offers of this agent until its conditions change. Each of them has tried to launch a
+    /// task that a condition prevents.
     pub(crate) ignored_by: BTreeSet<FrameworkId>,
 }
 

@@ -23,8 +23,8 @@ const NEWCOMERS_MAX: usize = 16;
 pub(crate) struct Copies {
     /// The boot id of the machine that the master last admitted as this agent.
     own_boot: String,
-    /// For the boot id of each other machine that has tried to register as this agent, the number of the ping that the
-    /// master then sent to the original machine.
+    /// When another machine tries to register as this agent, the master pings the original machine. This maps the other
+    /// machine's boot id to the number of that ping.
     pings: BTreeMap<String, u64>,
     /// The number of the latest answered ping.
     answered: u64,

@@ -156,7 +156,8 @@ impl Master {
             (KillPolicy::default(), drain.max_grace)
         };
         let mut kills: BTreeMap<FrameworkId, Vec<TaskId>> = BTreeMap::new();
-        // If the framework is already stopping a task, the drain's `max_grace` applies to that task too.
+        // Include a spared task if its framework is already killing it, so that the drain's `max_grace` limits that
+        // kill.
         let is_due = |key: &TaskKey| !self.is_spared_by_drain(agent, key) || agent.kills.contains_key(key);
         for key in self.tasks_of_agent(id).into_iter().filter(is_due).chain(agent.orphans.keys().cloned()) {
             kills.entry(key.framework).or_default().push(key.task);
@@ -196,9 +197,10 @@ impl Master {
         }
     }
 
-    /// Whether the agent's drain is complete, which requires that the agent is connected and runs no tasks. If the
-    /// drain will mark the agent as gone, the frameworks must also have acknowledged the agent's last updates, because
-    /// a gone agent cannot resend updates. The master waits for those acknowledgements only until the drain's deadline.
+    /// Whether the drain is complete: the agent is connected and runs no tasks.
+    ///
+    /// A gone agent cannot resend updates. So a drain that will mark the agent as gone also waits until the frameworks
+    /// have acknowledged the agent's last updates. This wait ends at the drain's deadline.
     fn is_drained(&self, id: &AgentId) -> bool {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Connected) else {
             return false;

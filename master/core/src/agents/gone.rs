@@ -13,8 +13,9 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// A new leader waits at least [`crate::Config::gone_after`] divided by this number before it marks an already
-/// unreachable agent as gone. Otherwise, a wall clock that jumps ahead would remove agents at once.
+/// A new leader may find an agent that is already unreachable. It waits at least [`crate::Config::gone_after`] divided
+/// by this number before it marks that agent as gone. Without this minimum, a wall clock that jumps ahead would remove
+/// agents at once.
 const GONE_AFTER_DIVISOR: u32 = 14;
 
 impl Master {

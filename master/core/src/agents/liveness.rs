@@ -12,8 +12,8 @@ use proto_types::{
 };
 use std::collections::BTreeSet;
 
-/// If the missing agents are more than the total divided by this number, the master's own network is probably at fault.
-/// The master then marks only one agent as unreachable per ping interval.
+/// If more than one in this many agents is missing, the master's own network is probably at fault. The master then
+/// marks only one agent as unreachable per ping interval.
 const MASS_OUTAGE_DIVISOR: usize = 5;
 
 /// How the role tree counted an agent's resources before the agent became unreachable or gone.

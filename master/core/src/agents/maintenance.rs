@@ -76,7 +76,8 @@ impl Master {
             self.end_maintenance(id, &principal);
         } else if duty.drain().is_none() {
             let mut drain = Drain::default();
-            // If an operator has deactivated the agent, it stays out of service after the maintenance.
+            // A drain with this flag ends with the maintenance. An agent that an operator has deactivated does not get
+            // the flag, so it stays out of service.
             drain.maintenance = duty == AdminState::Active;
             self.drain(id, &principal, drain);
         } else if let AdminState::Draining(mut drain) = duty {

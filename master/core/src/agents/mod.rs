@@ -204,8 +204,8 @@ impl Agents {
         self.account_after(id, |agent| agent.unused = agent.unused());
     }
 
-    /// Applies `change`, and then acts like [`Agents::account`], except that it does not recompute [`Agent::unused`].
-    /// Use this when only offers or earmarks change, because they do not affect the unused resources.
+    /// Applies `change`, recomputes the agent's free resources, and marks the agent for the next allocation round.
+    /// `change` may only affect offers or earmarks, because this function does not recompute [`Agent::unused`].
     pub(crate) fn account_after(&mut self, id: &AgentId, change: impl FnOnce(&mut Agent)) {
         let Some(agent) = self.by_id.get_mut(id) else { return };
         change(agent);

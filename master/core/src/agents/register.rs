@@ -67,8 +67,8 @@ impl Master {
         self.record_reported_frameworks(&id, link, &registration.executors, &registration.tasks);
         self.record_reported_executors(&id, registration.executors);
         self.reconcile_reported_tasks(&id, registration.tasks, state_before == Some(AgentState::Unreachable));
-        // The agent reports ended tasks whose resources should be saved for a replacement. The most recently ended
-        // tasks go first, because the master may have freed the resources of older tasks long ago.
+        // Save the resources of the agent's ended tasks for their replacements. Start with the task that ended last,
+        // because the master may have freed the resources of older tasks long ago.
         for place in registration.places.into_iter().rev() {
             self.plan(|planner, cluster| planner.keep_reported_place(cluster, &id, place));
         }
@@ -124,8 +124,8 @@ impl Master {
             );
             return Err((RefusedReason::NotLeader, message));
         }
-        // An agent that names this cluster was admitted earlier. If the master does not know such an agent, a master
-        // must have marked the agent as gone and later forgotten it.
+        // An agent that names this cluster was admitted earlier. If the master has no record of it, the agent was
+        // marked as gone and later forgotten, unless the record was lost with the registry.
         let gone = |id: &AgentId| match self.agents.get(id) {
             Some(agent) => agent.state == AgentState::Gone,
             None => registration.cluster.is_some() && !self.may_be_lost_agent(id),

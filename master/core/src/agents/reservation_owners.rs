@@ -28,12 +28,11 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 /// reserve resources.
 const COMMANDS_FAILOVER_MAX: Duration = Duration::from_secs(60);
 
-/// Which reservations in a framework's roles the master offers to the framework. Each variant also includes the
-/// reservations of the earlier variants.
+/// Selects which reservations of its roles a framework is offered. Each variant includes the variants before it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum OfferedReservations {
     OfOperators,
-    /// The framework is also offered the reservations that belong to the framework's user.
+    /// The reservations of operators, and those of the framework's own user.
     Own,
     #[default]
     All,
@@ -51,10 +50,11 @@ impl Reserved {
         !self.by.is_verified() || self.by == *principal || self.by.is_service() && principal.is_service()
     }
 
-    /// Returns the framework that made this reservation, if that framework still has an exclusive claim against the
-    /// framework `other`. A named framework keeps its claim until the framework is removed. An unnamed framework may
-    /// return under a new id. So it has a claim only on reservations with volumes, and only while its scheduler is
-    /// connected or expected to reconnect.
+    /// Returns the framework that made this reservation, if that framework keeps `other` from using the reservation.
+    ///
+    /// A named framework keeps its reservations until it is removed. An unnamed framework keeps only reservations with
+    /// volumes. It loses them when its scheduler is neither connected nor expected, because the scheduler may return
+    /// under a new id.
     pub(super) fn keeper<'a>(&self, other: &Framework, frameworks: &'a Frameworks) -> Option<&'a Framework> {
         let id = self.framework.as_ref().filter(|id| other.info.id.as_ref() != Some(*id))?;
         let maker = frameworks.get(id).filter(|maker| !maker.removed)?;
@@ -137,7 +137,7 @@ pub(crate) fn reservations_named_by(tasks: &[Arc<TaskInfo>]) -> BTreeSet<Reserva
 }
 
 impl Cluster<'_> {
-    /// Like [`Agent::usable`], but takes the framework's id.
+    /// Returns the part of `resources` that the framework `id` may be offered on this agent in this role.
     pub(crate) fn usable_on(self, agent: &Agent, resources: &Resources, id: &FrameworkId, role: &Role) -> Resources {
         match self.frameworks.get(id) {
             Some(framework) => agent.usable(resources, framework, role, self.frameworks),
@@ -216,9 +216,8 @@ impl Master {
         }
     }
 
-    /// Guesses which old reservations a scheduler has made, because masters before 0.5 did not store that. Any task of
-    /// the role may use each remaining old reservation, until a scheduler of the reservation's owner sends the same
-    /// reservation again.
+    /// Masters before 0.5 did not store whether a scheduler made a reservation, so this function guesses. The other old
+    /// reservations stay open to all tasks of their role, until the owner's scheduler sends the reservation again.
     pub(crate) fn migrate_reservations(&mut self) {
         let mut found = Vec::new();
         for (id, agent) in self.agents.iter() {
@@ -238,8 +237,8 @@ impl Master {
         let is_owners = |framework: &Framework| {
             is_lasting(framework) && framework.principal == *by && framework.info.roles.contains(&info.role)
         };
-        // If a service uses the role, the reservation may belong to an app. The recorded user may then be just an
-        // operator who changed the reservation.
+        // If a service uses the role, the reservation may belong to an app. `by` may then name an operator who only
+        // changed the reservation, so do not take that user for the owner.
         let has_scheduler = || {
             by.user().is_some()
                 && !self.is_role_of_service(&info.role)

@@ -50,9 +50,8 @@ impl Master {
                 }
             }
         }
-        // Any scheduler of the role may send an operator's reservation again without changes. A scheduler
-        // may not do that with another user's reservation, because success would make the scheduler believe
-        // that it owns the reservation.
+        // Skip the owner check only if the request repeats an operator's reservation unchanged. Repeating another
+        // user's reservation must fail, or the scheduler would believe that it owns the reservation.
         if let Some(old) = old.filter(|old| old.is_schedulers() || *old.info != info) {
             self.check_owner(framework, old, "reservation.id")?;
         }
@@ -108,7 +107,7 @@ impl Master {
         framework.and_then(|id| self.frameworks.get(id)).is_some_and(|framework| framework.named.is_some())
     }
 
-    /// Like [`Master::remove_volume`], but first checks that the framework may change the volume's reservation.
+    /// Destroys the data of one volume for a framework, if the framework may change the volume's reservation.
     pub(crate) fn destroy_volume(
         &mut self,
         framework: &FrameworkId,
@@ -252,10 +251,10 @@ impl Master {
         }
     }
 
-    /// Returns the offers that the master must rescind if the agent's resources become `total`. These include all of
-    /// the calling framework's offers of this agent, because the framework may reserve the offered resources. Returns
-    /// an error if the change affects a task. Also returns an error if the caller is a framework and the change affects
-    /// another framework's offer.
+    /// Returns the offers that the master must rescind if the agent's resources become `total`. A framework may reserve
+    /// what it is offered, so the result includes all offers of this agent that the caller holds.
+    ///
+    /// Fails if a task would lose resources. A framework's call also fails if another framework would lose an offer.
     fn conflicting_offers(
         &self,
         id: &AgentId,
@@ -336,8 +335,7 @@ impl Master {
 
     pub(crate) fn on_volumes_wiped(&mut self, id: &AgentId, volumes: Vec<VolumeId>) {
         let Some(agent) = self.agents.change(id) else { return };
-        // If the registry was restored from a backup after the master requested the removal, the master has these
-        // volumes in `unreserved`.
+        // A restore of the registry may have erased the request for the removal. The volumes are then in `unreserved`.
         agent.unreserved.retain(|volume, _| !volumes.contains(volume));
         let wiped: Vec<VolumeId> = volumes.into_iter().filter(|volume| agent.discarded.remove(volume)).collect();
         if wiped.is_empty() {
@@ -389,8 +387,8 @@ fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
 /// Checks that the agent has enough unreserved resources for the reservation `info`. `before` has the resources that an
 /// existing reservation with the same id already holds.
 fn check_room(id: &AgentId, agent: &Agent, info: &ReservationInfo, before: &Resources) -> Result<(), Refusal> {
-    // Tasks can use more resources than the agent has. Such an excess reduces the available unreserved resources,
-    // except for the part of the excess that the new reservation provides.
+    // `excess` is what tasks use beyond the agent's total, and what the new reservation will not provide either. The
+    // tasks take that excess from the unreserved resources.
     let excess = agent.used.minus(&agent.total).minus(&info.makes().minus(&agent.total)).as_registered();
     let mut available = agent.total.unreserved().minus(&excess);
     available.add(before);

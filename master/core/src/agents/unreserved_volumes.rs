@@ -29,8 +29,8 @@ impl Agent {
         self.discarded.clear();
     }
 
-    /// Rebuilds reservations from a gone agent's list of volumes. Passing these reservations through
-    /// [`Agent::lose_volumes`] restores the list.
+    /// Rebuilds the reservations that a gone agent had, from the list of its volumes. This reverses
+    /// [`Agent::lose_volumes`].
     pub(crate) fn lost_reservations(&self) -> Vec<Reserved> {
         let mut reservations = BTreeMap::new();
         for volume in self.unreserved.values() {
@@ -84,8 +84,8 @@ impl Master {
         let mut found = Vec::new();
         for volume in agent.unreserved.keys() {
             let mut owners: Vec<_> = gone.iter().filter(|(_, former)| former.unreserved.contains_key(volume)).collect();
-            // Several gone agents can have the same volume id, because ids are only unique on one agent. The hostname
-            // only decides such ties, because a machine may return with another hostname.
+            // Volume ids are only unique on one agent, so several gone agents may match. Compare hostnames only in that
+            // case, because a machine may return with another hostname.
             if owners.len() > 1 {
                 owners.retain(|(_, former)| former.info.hostname == agent.info.hostname);
             }

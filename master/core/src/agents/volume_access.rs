@@ -25,12 +25,11 @@ impl Master {
             .any(|(_, framework)| framework.principal.is_service() && framework.info.roles.contains(role))
     }
 
-    /// Returns true if the caller is a user's framework and the reservation may belong to a service. The framework may
-    /// then neither use nor change the reservation.
+    /// Whether the caller is a user's framework and the reservation may belong to a service. If so, the framework must
+    /// not use or change the reservation.
     ///
-    /// If the record names no authenticated scheduler as the owner, the reservation counts as belonging to a service
-    /// whenever a service has the reservation's role. An app's reservation lacks such an owner if an operator made the
-    /// reservation, or if it was made before the cluster required credentials.
+    /// An app's reservation does not name its service if an operator made it, or if it is older than the cluster's
+    /// credentials. So such a reservation counts as a service's whenever a service has the reservation's role.
     pub(super) fn is_closed_reservation(&self, framework: Option<&FrameworkId>, reserved: &Reserved) -> bool {
         let is_recorded = reserved.is_schedulers() && reserved.by.is_verified();
         self.user_of_framework(framework).is_some_and(|user| {

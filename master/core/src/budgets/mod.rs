@@ -170,8 +170,8 @@ impl Accounts {
         left.collect()
     }
 
-    /// Like [`Accounts::room_of`], but for tasks that are not batch jobs. The limits of the user's default account also
-    /// apply to such tasks.
+    /// Computes how much more a user may have for tasks that are not batch jobs. The user's budget and the limits of
+    /// the user's default account both apply. The resources `claimed` count as used.
     fn room_for_other_work(&self, user: &str, claimed: &Quantities) -> Limits {
         let mut room = self.room_of(user, claimed);
         for limit in self.limits_on_other_work(user) {
@@ -186,8 +186,8 @@ impl Accounts {
         self.job_accounts.limits_of(&self.policies, (user, &Work::Other), &Holdings::new())
     }
 
-    /// Whether the payer stays within all limits with the resources `need`, when the earlier tasks of the same Accept
-    /// (`planned`) also count.
+    /// Whether the payer's limits allow the additional resources `need`. The earlier tasks of the same Accept
+    /// (`planned`) count as running.
     fn admits(&self, Payer { user, work }: &Payer<'_>, planned: &PlannedUse, need: &Quantities) -> bool {
         let of_accounts = self.job_accounts.limits_of(&self.policies, (user, work), &planned.0);
         self.room_of(user, &planned.of(user)).admit(need)
@@ -241,8 +241,7 @@ impl Accounts {
     }
 }
 
-/// Builds the message that says that the job policy closes the agent's partition to the user's tasks. This does not
-/// apply to batch jobs.
+/// Builds the rejection message for a task on an agent in a partition that the user may not use.
 fn closed_to(partition: &str, user: &str) -> String {
     format!("the agent is in the partition {partition}, which the job policy closes to {user}")
 }

@@ -108,7 +108,7 @@ impl Meter {
         self.end = Wall(start.0 + PERIOD_MS);
     }
 
-    /// Ends the current period now. A new period covers the time up to the regular end of the current period.
+    /// Ends the current period now, and starts a short period for the time that was left.
     fn end_period_early(&mut self, now: Wall) {
         self.end_period(now);
         // A period is identified by its end time, so two periods must not end at the same time.

@@ -177,7 +177,7 @@ fn size(value: &Value) -> Scalar {
     }
 }
 
-/// Returns the beginning of `value`, limited to the [`size`] `most`.
+/// Cuts `value` down to at most the [`size`] `most`. Ranges and sets keep their first items.
 fn part(value: &Value, most: Scalar) -> Value {
     let mut count = most.milli() / 1000;
     match value {

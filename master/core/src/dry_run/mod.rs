@@ -69,11 +69,10 @@ pub enum NoRoom {
     Combination(Box<Quantities>),
 }
 
-/// Computes where the tasks on `agents` would move if those agents were removed. Tasks that fit nowhere
-/// come first in the result.
+/// Computes where the tasks on `agents` would move if those agents were removed. Tasks that fit nowhere come first in
+/// the result.
 ///
-/// A proposal may also concern a task on a remaining agent, if that task would restart together with a task
-/// that has to move.
+/// `proposals` may include a task on another agent, if that task must restart together with a task that moves.
 #[must_use]
 pub fn without(cluster: Cluster<'_>, agents: &BTreeSet<AgentId>, proposals: Vec<(TaskKey, Proposal)>) -> Vec<Move> {
     let mut simulated = SimulatedCluster::new(cluster, agents);

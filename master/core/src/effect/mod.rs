@@ -165,15 +165,14 @@ pub struct ServiceUse {
     pub all: Quantities,
     /// The part of `all` that belongs to apps that run on every agent.
     pub on_every_agent: Quantities,
-    /// The resources of tasks that are not services, and that the planner has seen running for longer than
-    /// [`crate::Config::keep_room_for`].
+    /// The resources of long-running tasks that are not services. These tasks have no time limit, and have run for
+    /// longer than [`crate::Config::keep_room_for`].
     pub old: Quantities,
 }
 
 impl AgentView {
-    /// Whether the agent may run tasks that this leader does not know. This is true until the agent
-    /// registers with this leader. An empty set of capabilities shows that, because only a registration
-    /// lists an agent's capabilities and tasks.
+    /// Whether the agent may run tasks that this leader does not know. This is true until the agent registers with this
+    /// leader. The registration also brings the agent's capabilities, so an agent without any has not registered yet.
     #[must_use]
     pub fn may_hold_unknown_tasks(&self) -> bool {
         self.state != AgentState::Gone && self.capabilities.iter().next().is_none()
@@ -263,8 +262,8 @@ pub struct LongWait {
     pub idle: Quantities,
     /// The name of the framework with the oldest task that blocks the demand.
     pub holder: Option<String>,
-    /// If the master has stopped saving resources for the demand because the blocking tasks have run for too long, this
-    /// is the limit that they exceeded, [`crate::Config::keep_room_for`].
+    /// Set if the master has stopped saving resources for the demand, because the tasks in its way have run for too
+    /// long. The value is the limit on that time, [`crate::Config::keep_room_for`].
     pub given_up_after: Option<std::time::Duration>,
 }
 

@@ -14,7 +14,7 @@ pub struct VolumeDetails {
     pub removing: Vec<VolumeId>,
     /// The description of each volume, taken from the last task that used the volume.
     pub last_uses: BTreeMap<VolumeId, Arc<VolumeInfo>>,
-    /// The volumes that a task mounts although they are among the resources of another task in its group.
+    /// The volumes that a task borrows: it mounts them, but they belong to another task of its group.
     pub borrowed: Vec<VolumeId>,
     /// The owner of each reservation.
     pub reserved_by: BTreeMap<ReservationId, Principal>,

@@ -27,8 +27,8 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// Limits the number of demands times the number of agents, because explaining one demand may examine every agent. So
-/// an explanation lists fewer demands in a large cluster.
+/// An explanation lists at most this many demands divided by the number of agents. Explaining one demand may examine
+/// every agent, so this limits the work in a large cluster.
 const STEPS_MAX: usize = 200_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -32,7 +32,7 @@ use std::{
     time::Duration,
 };
 
-/// Counts the agents that a framework gets no offers of, grouped by the reason.
+/// The number of agents for each reason why a framework gets no offer of an agent.
 #[derive(Debug, Default)]
 struct AgentCounts<'a> {
     agents: u32,

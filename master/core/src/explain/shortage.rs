@@ -31,8 +31,9 @@ pub(super) struct Shortage<'a> {
     pub(super) missing: u32,
     /// The agents on which more of the wanted tasks would fit if running tasks ended.
     pub(super) busy: Vec<(&'a AgentId, &'a Agent)>,
-    /// The agents whose unused resources are earmarked for other frameworks. The next two fields cover the agents that
-    /// another framework has reserved, and the agents that keep resources free for other roles' guarantees.
+    /// The agents whose unused resources the master saves for other frameworks. `reserved` lists the agents that
+    /// another framework has reserved. `guaranteed` counts the agents that keep resources free for other roles'
+    /// guarantees.
     kept: Vec<&'a AgentId>,
     reserved: Vec<&'a Agent>,
     guaranteed: u32,
@@ -78,9 +79,8 @@ impl<'a> Wanted<'a> {
         agent.keepable(resources, self.role).quantities()
     }
 
-    /// Computes how much of the resources `room` on this agent must stay free for other roles' guarantees. This
-    /// includes the guarantees that the planner has assigned to this agent. It also includes any guarantees that the
-    /// free resources of all other agents cannot cover.
+    /// Computes how much of `room` must stay free on this agent for other roles' guarantees. The agent must cover the
+    /// guarantees that the planner has assigned to it, and whatever the other agents cannot cover.
     fn guaranteed_on(self, agent: &Agent, room: &Resources) -> Quantities {
         let Master { roles, agents, .. } = self.master;
         if !roles.has_guarantees() {

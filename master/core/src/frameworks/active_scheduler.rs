@@ -14,7 +14,7 @@ type SessionOrder = (Epoch, u64);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ActiveScheduler {
     scheduler: Option<SchedulerId>,
-    /// The scheduler's first session in this term. All later sessions of the framework belong to this scheduler too.
+    /// The scheduler's first session in this term. The framework's later sessions belong to the same scheduler.
     first: SessionOrder,
     /// The session of an earlier term that the scheduler asked to resume.
     resumed: Option<SessionOrder>,

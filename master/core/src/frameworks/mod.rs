@@ -51,14 +51,14 @@ pub(crate) struct Frameworks {
     /// Until this time, the master waits for the schedulers that were connected to the previous leader to
     /// subscribe again.
     pub(crate) expected_until: Option<Monotonic>,
-    /// Whether the log still has entries of a named framework that was removed.
+    /// Whether the master should ask for a snapshot, to clear a removed framework's stored state from the log.
     pub(crate) has_removed_state: bool,
     sessions: Map<SessionId, FrameworkId>,
     /// The sessions of schedulers that another scheduler replaced while they were connected. The master refuses calls
     /// in these sessions as superseded.
     superseded: Superseded,
     name_ranks: name_ranks::NameRanks,
-    /// The frameworks that may be able to take offers now which they could not take in the last allocation round.
+    /// The frameworks that may take more offers now than in the last allocation round.
     pub(crate) dirty: BTreeSet<FrameworkId>,
     /// The frameworks that have, or once had, a demand that reserves agents for a period.
     pub(crate) with_periods: BTreeSet<FrameworkId>,
@@ -344,8 +344,8 @@ impl Frameworks {
         self.by_id.get_mut(id)
     }
 
-    /// Like `change`, but for a change that stores the id of `agent` in the framework's record.
-    /// [`Frameworks::forget_agent`] can then find the framework and remove that id.
+    /// Returns a mutable reference to the framework, and marks the framework as changed. Use this to store the id of
+    /// `agent` in the framework's record, so that [`Frameworks::forget_agent`] can remove that id later.
     pub(crate) fn change_on(&mut self, id: &FrameworkId, agent: &AgentId) -> Option<&mut Framework> {
         if self.by_id.get_mut(id)?.listed_on.insert(agent.clone()) {
             self.by_agent.entry(agent.clone()).or_default().insert(id.clone());

@@ -55,9 +55,10 @@ impl Named {
         self.first_version = self.state.version();
     }
 
-    /// Whether another scheduler has written to the stored state since `self.scheduler` saw version `known`. This can
-    /// happen because a delayed subscription can make a replaced scheduler the active one again. Being one version
-    /// behind does not prove another writer, because the answer to the scheduler's own last write may have been lost.
+    /// Whether another scheduler has written to the stored state since `self.scheduler` saw version `known`.
+    ///
+    /// That happens if a scheduler is replaced, and then its delayed subscription makes it active again. The scheduler
+    /// may be one version behind without another writer, because the answer to its own last write may have been lost.
     fn has_other_writes_after(&self, known: u64) -> bool {
         known < self.first_version || known < self.state.version().saturating_sub(1)
     }
@@ -157,9 +158,8 @@ impl Master {
         }
     }
 
-    /// Creates a named framework. Fails if a framework without an owner has the same name. Such a framework dates from
-    /// before the cluster required credentials, and may really belong to the caller. A new framework would then start
-    /// without the caller's stored state.
+    /// Creates a named framework. Fails if a framework of that name has no owner, because it is older than the
+    /// cluster's credentials. That framework may be the caller's own, and a new framework would lack its stored state.
     fn create_named(&mut self, principal: &Principal, request: &Subscribe) -> Result<FrameworkId, Refusal> {
         let name = &request.framework.name;
         if let Some(id) = self.named_framework(&Principal::anonymous(), name) {

@@ -67,8 +67,8 @@ impl Master {
         };
         let Some(named) = framework.named.take() else { return };
         self.store_usage.change(store_owner(&framework.principal), named.state.bytes(), 0, self.now.wall);
-        // A snapshot lets masters before 0.6 read the log again. That only works after the last named
-        // framework is removed.
+        // Masters before 0.6 cannot read a log that mentions a named framework. So ask for a snapshot, which clears the
+        // log, once the last named framework is removed.
         let was_last = self.frameworks.iter().all(|(_, other)| other.named.is_none());
         self.frameworks.has_removed_state = was_last;
     }

@@ -383,8 +383,8 @@ pub(crate) fn reject(kind: RejectionKind, field: String, message: String) -> Rej
     Rejection { kind, field, message, free: None }
 }
 
-/// Keeps the reply small. Once the `free` lists of the earlier rejections fill a message, this removes the `free` lists
-/// of all later rejections. Each list may be long, and there may be thousands of rejections.
+/// Keeps the reply small. Each rejection may have a long `free` list, and there may be thousands of rejections. So only
+/// the first rejections keep their lists, as many as fit into a message.
 fn shorten(verdicts: &mut [TaskVerdict]) {
     let mut weight = 0;
     for rejection in verdicts.iter_mut().filter_map(|verdict| verdict.result.as_mut().err()) {

@@ -11,8 +11,8 @@ use proto_types::{
 };
 use std::{collections::VecDeque, sync::Arc};
 
-/// After this many rejected acceptances in a row, the master sets a filter as if the offers were declined. Otherwise a
-/// scheduler that repeats a mistake would be offered the same agent endlessly.
+/// If a scheduler's launches are rejected this many times in a row, the master treats the offers as declined. Otherwise
+/// a scheduler that repeats a mistake would be offered the same agent endlessly.
 const REJECTIONS_MAX: u32 = 16;
 
 impl Master {

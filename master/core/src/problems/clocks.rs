@@ -25,16 +25,16 @@ const SYNCHRONISE: &str = "sudo timedatectl set-ntp true";
 
 const CONSEQUENCE: &str = "Times in logs and in the history are wrong, and certificates may be refused.";
 
-/// Applies to a sender that does not measure how far its clock is behind. If that sender's report arrives at most this
-/// many milliseconds after its timestamp, the master blames the network and not the sender's clock.
+/// The longest delay that the master blames on the network. If a report arrives later than this after its timestamp,
+/// the sender's clock counts as behind. This only applies to senders that do not measure their own clock.
 const DELAY_MAX_MS: u64 = 30_000;
 
-/// Returns the least amount by which a sender's clock must differ from the master's clock, in milliseconds. The number
-/// is positive if the sender's clock is ahead, and negative if it is behind.
+/// Returns how far a sender's clock is at least ahead of the master's clock, in milliseconds. The number is negative if
+/// the sender's clock is behind.
 ///
-/// A report that the network has delayed looks like a report from a clock that is behind. So the sender also measures
-/// `behind_ms` from the master's previous response, where a delay has the opposite effect. The result uses the smaller
-/// of the two measurements.
+/// A network delay makes the sender's clock seem further behind than it is. The sender therefore also measures
+/// `behind_ms` from the master's previous response, where a delay makes the clock seem less behind. This function uses
+/// the smaller of the two measurements.
 #[must_use]
 pub fn clock_ahead_ms(sent: Wall, received: Wall, behind_ms: Option<u64>) -> i64 {
     let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);

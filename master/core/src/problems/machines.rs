@@ -97,8 +97,8 @@ fn control_machine_down(address: &str, parts: &[Part<'_>], health: &control_mach
             names(own.iter().map(|part| part.role))
         ),
     };
-    // The masters only watch the ZooKeeper servers that vote. So `general.subjects` may lack this machine's ZooKeeper
-    // server, which is then added here.
+    // Add this machine's ZooKeeper server if `general.subjects` lacks it. It may be missing because the masters only
+    // watch the ZooKeeper servers that vote.
     let zookeeper = SocketAddr::new(address.parse().ok()?, control_machines::PORTS[0]).to_string();
     let zookeeper = Some(Subject::new(SubjectKind::Server, zookeeper))
         .filter(|subject| health.machines.has_ensemble && !general.subjects.contains(subject));

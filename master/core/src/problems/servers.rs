@@ -15,8 +15,8 @@ pub(super) const BALANCER: &str = "haproxy-gen";
 /// A server that is silent for this long is down.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
-/// A load balancer that has not reported to this leader yet counts as down after this shorter time. The balancer may
-/// have died together with the previous leader, and requests to it have then been failing during the whole election.
+/// A load balancer that has not reported to a new leader counts as down after this time. The time is short, because the
+/// balancer may have died with the previous leader, so that requests have been failing since before the election.
 const FIRST_SILENCE_OF_BALANCER_MAX: Duration = Duration::from_secs(3);
 
 /// A live scheduler subscribes again within this time after the master has closed the scheduler's stream. The master
@@ -34,8 +34,8 @@ const SERVERS_OF_SENDER_MAX: usize = 32;
 /// The server role of the proxy that runs on an agent and gives services stable addresses.
 pub const VIP_PROXY: &str = "vip-proxy";
 
-/// The master lists no further proxy once the list has this many servers. Every agent may have a proxy, and proxies
-/// must not fill the list, because clients use the list to find the frameworks.
+/// The master adds no more proxies once the list has this many servers. Every agent may have a proxy, and the list must
+/// keep room for the frameworks, because clients use the list to find them.
 const SERVERS_WITH_PROXIES_MAX: usize = 900;
 
 pub type StoredServers = BTreeMap<ServerKey, ServerState>;

@@ -14,8 +14,7 @@ pub struct RestoredRegistry {
     pub changes: Vec<RegistryChange>,
     /// The agents that are restored as deactivated, because they were draining, in maintenance or deactivated.
     pub deactivated: BTreeSet<AgentId>,
-    /// The new framework ids that services from the backup have got after the backup was made. The value is the
-    /// service's name.
+    /// The services that got a new framework id after the backup was made. This maps the new id to the service's name.
     pub later_ids: BTreeMap<FrameworkId, String>,
     /// Maps a service's old framework id to its new id, if the old framework was torn down after the backup was made.
     pub successors: BTreeMap<FrameworkId, FrameworkId>,
@@ -105,10 +104,11 @@ fn service_of(change: &RegistryChange) -> Option<(FrameworkId, String)> {
     Some((info.id.clone().filter(|_| change.principal.is_service())?, info.name.clone()))
 }
 
-/// Returns the entries of `present` that the restore must keep for frameworks that are newer than the backup. Such a
-/// framework either belongs to a user, or is a service from the backup under a new id. The entries are needed because
-/// agents report a framework's tasks, but not its owner. The result also has the frameworks' lasting names and stored
-/// state, because their tasks keep running.
+/// Returns the log entries in `present` about frameworks that are newer than the backup. These are the frameworks of
+/// users, and the services that have a new id by now.
+///
+/// The restore must keep these entries, because the frameworks' tasks keep running. Agents report the tasks, but not a
+/// framework's owner, lasting name or stored state.
 fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Vec<RegistryChange> {
     let removed = backup.iter().chain(present).filter_map(removed);
     let settled: BTreeSet<_> = backup.iter().filter_map(registered).chain(removed).collect();

@@ -4,9 +4,8 @@
 use crate::{Body, Master, state::ids::epoch_of};
 use proto_types::{Epoch, Principal, link::Registration, registry::Fact};
 
-/// The largest plausible difference between one epoch and the next. The difference can be large, because a registry
-/// that replaces a lost registry uses the number of hours since 1970 as its first epoch. A larger difference means that
-/// the data is damaged.
+/// An epoch that is more than this far ahead can only come from damaged data. The limit is large, because the
+/// replacement of a lost registry starts with the number of hours since 1970 as its epoch.
 const STEP_MAX: u64 = 1 << 32;
 
 impl Master {
@@ -27,10 +26,11 @@ impl Master {
         epoch.0.saturating_sub(self.epoch.0) > STEP_MAX
     }
 
-    /// Ends the term, because an agent or scheduler has seen the epoch `seen`, which this registry does not know. There
-    /// are two possible causes. If another master leads, this function's write to the log fails, which also ends the
-    /// term. Otherwise, the registry was restored from a backup. The next term then gets a higher epoch than `seen`,
-    /// and adopts the agents and frameworks that the registry has lost.
+    /// Ends the term, because an agent or scheduler has seen the epoch `seen`, which this registry does not know.
+    ///
+    /// Either another master leads, or the registry was restored from a backup. If another master leads, the write to
+    /// the log fails, and that ends the term. After a restore, the write succeeds. The next term then gets a higher
+    /// epoch than `seen`, and adopts the agents and frameworks that the registry has lost.
     pub(crate) fn on_later_epoch(&mut self, principal: &Principal, seen: Epoch) {
         if self.later_epoch.is_some_and(|known| known >= seen) || self.is_impossible_epoch(seen) {
             return;

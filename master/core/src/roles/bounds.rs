@@ -100,8 +100,8 @@ impl Roles {
         self.headroom_beside(role, &BTreeMap::new())
     }
 
-    /// Like [`Roles::headroom`], but also counts the resources in `planned` as used. Each role's entry in `planned`
-    /// includes its subroles.
+    /// Computes how much more the role may get under its own limit and the limits of its ancestors. The resources in
+    /// `planned` count as used. Each role's entry in `planned` includes its subroles.
     pub(crate) fn headroom_beside(&self, role: &Role, planned: &BTreeMap<Role, Quantities>) -> Limits {
         let mut headroom = Limits::default();
         for (ancestor, node) in self.upwards(role) {
@@ -147,8 +147,8 @@ impl Roles {
         larger(&withheld.minus(&self.borrowed(&BTreeMap::new())), &self.unlent_to(role))
     }
 
-    /// Computes the resources that `role` must leave free even if it is reclaimable. They are the unused guarantees of
-    /// the other roles in `self.unlent`, which nobody may borrow.
+    /// A reclaimable role may borrow unused guarantees, except those of the roles in `self.unlent`. This computes how
+    /// much `role` must leave free for those roles.
     pub(crate) fn unlent_to(&self, role: &Role) -> Quantities {
         let others = self.unlent.iter().filter(|other| !role.is_within(other)).filter_map(|other| self.get(other));
         others.fold(Quantities::default(), |sum, node| sum.plus(&node.need.minus(&node.need_below)))
@@ -173,8 +173,8 @@ impl Roles {
         guaranteed.map(|(above, node)| (above.clone(), lack(node))).find(|(_, lack)| !lack.is_empty())
     }
 
-    /// Computes the resources that reclaimable roles have borrowed, without the resources in `offered`. The master can
-    /// take borrowed resources back for a guarantee, so it can keep that much less free.
+    /// Computes the resources that reclaimable roles have borrowed. The resources in `offered` do not count. The master
+    /// need not keep the borrowed amount free for guarantees, because it can take that amount back.
     pub(crate) fn borrowed(&self, offered: &BTreeMap<Role, Quantities>) -> Quantities {
         let mut borrowed = Quantities::default();
         for (role, node) in self.borrowers.iter().filter_map(|role| Some((role, self.get(role)?))) {
@@ -210,8 +210,8 @@ impl Roles {
         }
     }
 
-    /// Computes what the sums of guarantees would be if `role` had this guarantee. The list starts with the sum for the
-    /// subroles of `role`, continues with the same sum for each ancestor, and ends with the sum for the cluster.
+    /// Computes the sums of guarantees as if `role` had this guarantee. For `role` and then each ancestor, the list has
+    /// the sum over its subroles. The last item is the sum for the whole cluster.
     fn guarantee_sums_with(&self, role: &Role, guarantee: &Quantities) -> Vec<Quantities> {
         let none = Quantities::default();
         let mut old = none.clone();

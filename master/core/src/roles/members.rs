@@ -11,8 +11,8 @@ const BLOCK: usize = if cfg!(test) { 2 } else { 64 };
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Members {
     order: Vec<Slot>,
-    /// For each full block, the set of all members from the start of `order` to the end of that block. Moving a member
-    /// past the end of a block changes two bits in that block's set.
+    /// One set for each full block. The set holds the members of that block and of all blocks before it. If a member
+    /// moves past the end of a block, only two bits change in that block's set.
     prefixes: Vec<Slots>,
 }
 
@@ -62,8 +62,7 @@ impl Members {
         let slot = self.order[from];
         let blocks = from.min(to) / BLOCK..from.max(to) / BLOCK;
         for (prefix, block) in self.prefixes[blocks.clone()].iter_mut().zip(blocks) {
-            // When `slot` moves across the end of this block, the member next to that boundary crosses it in the
-            // opposite direction.
+            // `slot` moves past the end of this block. That pushes one other member past it in the opposite direction.
             let neighbour = self.order[(block + 1) * BLOCK - usize::from(to < from)];
             prefix.toggle(slot);
             prefix.toggle(neighbour);

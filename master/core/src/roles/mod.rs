@@ -67,7 +67,7 @@ pub(crate) struct Roles {
 #[derive(Debug, Default)]
 pub(crate) struct RelaxedLimits {
     pub(crate) all: bool,
-    /// The limits of these roles and their subroles may allow more, even if `all` is false.
+    /// The roles whose limits may allow more now, together with their subroles. This only matters if `all` is false.
     pub(crate) within: BTreeSet<Role>,
 }
 

@@ -236,8 +236,8 @@ impl Ranking {
         if active && key != new && self.members(parent).order().len() > 1 {
             let from = self.position(slot, key);
             let to = self.position(slot, new);
-            // If the entry moves towards the end of the list, `to` still counts the entry's old position,
-            // and is one too high.
+            // `to` was computed with the entry still in its old position. So `to` is one too high if the entry moves
+            // towards the end of the list.
             self.entry_mut(parent).members.shift(from, to - usize::from(from < to));
         }
         self.keys[slot as usize] = new;

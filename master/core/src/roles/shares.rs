@@ -7,9 +7,8 @@ use proto_types::{ResourceName, Scalar, resources::Quantities};
 /// With a smaller value, one small task would not change a share in a large cluster.
 pub(crate) const WHOLE: u128 = 1_000_000_000_000;
 
-/// A pair of values. The first applies when the resources to hand out have no GPUs, and the second applies
-/// when they have GPUs. Only the second share counts GPUs. So a role that uses a cluster's few GPUs can
-/// still get CPUs on other agents.
+/// Two values: one for handing out resources without GPUs, and one for resources with GPUs. GPUs only count towards a
+/// share in the second case. So a role that uses a cluster's few GPUs can still get CPUs on other agents.
 pub(crate) type ByScope<T> = [T; 2];
 
 /// Returns the index into a [`ByScope`] for resources that include this many GPUs.

@@ -44,8 +44,8 @@ impl Charges {
 impl ServiceUse {
     pub(super) fn count(&mut self, task: &TaskInfo, change: fn(&mut Quantities, &Resources)) {
         change(&mut self.all, &task.resources);
-        // `on_every_agent` only counts for the tasks of apps. Users cannot set `app_id`, so a user cannot use this
-        // option to run tasks beside a job that has the whole agent.
+        // Tasks with `on_every_agent` may run beside a job that has the whole agent. So the option only counts together
+        // with `app_id`, which users cannot set.
         if task.options.on_every_agent && task.options.app_id.is_some() {
             change(&mut self.on_every_agent, &task.resources);
         }
@@ -60,8 +60,8 @@ impl Master {
         }
         if let Some(found) = self.frameworks.change(framework) {
             found.used.add(resources);
-            // A subscription records the framework's user only in the framework's current roles. This task may have a
-            // role that the framework has left, so the user is recorded here.
+            // The framework may have left this task's role. A subscription only records the framework's user in its
+            // current roles, so record the user in this role here.
             if let Some(user) = found.principal.user().filter(|_| !found.info.roles.contains(role)) {
                 self.roles.set_owner(role, framework, Some(user));
             }
@@ -160,7 +160,8 @@ impl Master {
         self.discharge(&agent, &key.framework, &role, &resources);
     }
 
-    /// Records that an earmark of the framework now saves the resources `after` instead of `before`.
+    /// The master saves resources on an agent for the framework's waiting tasks. This records that the saved resources
+    /// have changed from `before` to `after`.
     pub(crate) fn account_kept(
         &mut self,
         agent: &AgentId,

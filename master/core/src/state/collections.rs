@@ -12,9 +12,8 @@ pub(crate) type Map<K, V> = IndexMap<K, V, FxBuildHasher>;
 /// A set with the properties of [`Map`].
 pub(crate) type Set<K> = IndexSet<K, FxBuildHasher>;
 
-/// The position of a record in a [`Table`]. With a handle, a lookup need not hash the key. Removing a
-/// record moves another record, whose handle is then outdated. An outdated handle still finds the right
-/// record, but falls back to hashing.
+/// The position of a record in a [`Table`]. A lookup with a handle need not hash the key. Removing a record moves
+/// another record, so a handle can become outdated. The lookup then hashes the key, and still finds the right record.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Handle(u32);
 

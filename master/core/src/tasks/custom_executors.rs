@@ -96,9 +96,9 @@ impl Master {
         }
     }
 
-    /// Looks for a running executor that has the same id as `executor`. If both have the same amounts and ports, this
-    /// copies the running executor's resources into `executor`. The scheduler cannot name those resources exactly,
-    /// because an offer does not say which reservations the running executor uses.
+    /// Copies the resources of the running executor with the same id into `executor`, if the amounts and ports are
+    /// equal. The scheduler cannot name those resources exactly, because offers do not say which reservations the
+    /// executor uses.
     pub(crate) fn match_running_executor(&self, agent: &AgentId, id: &FrameworkId, executor: &mut ExecutorInfo) {
         let Some(held) = self.running_executor(agent, id, &executor.id).map(|info| &info.resources) else { return };
         if (held.quantities(), held.ports()) == (executor.resources.quantities(), executor.resources.ports()) {
@@ -106,10 +106,10 @@ impl Master {
         }
     }
 
-    /// Checks a launch's custom executor. If the agent must start the executor, this returns the resources
-    /// that the executor needs. If the executor replaces an idle executor, the idle executor's resources
-    /// are subtracted from that result. `planned` is an executor with the same id that an earlier launch in
-    /// this Accept starts on the same agent.
+    /// Checks a launch's custom executor. If the agent must start the executor, returns the additional resources that
+    /// this takes. An idle executor that the new one replaces frees its own resources, which reduces the result.
+    ///
+    /// `planned` is set if an earlier launch in this Accept starts an executor with the same id on this agent.
     pub(crate) fn needs_executor(
         &self,
         agent: &AgentId,

@@ -19,13 +19,12 @@ use proto_types::{
 };
 use std::{collections::VecDeque, sync::Arc};
 
-/// The number of bits that a master has in each term for numbering the updates that it creates for one task. With fewer
-/// bits, one term's numbers could reach those of the next term. With more bits, too few bits would remain for the term.
+/// A master numbers its own updates of a task with the epoch in the high bits, and a counter in this many low bits.
+/// With fewer bits, the counter could run into the next term's numbers. With more, too few would remain for the epoch.
 const TERM_BITS: u32 = 20;
 
-/// Earlier versions used the milliseconds since 1970 as sequence numbers, and such numbers stay below this
-/// value until 2039. New sequence numbers must be higher than this value, because a scheduler treats an
-/// update with a lower number as old.
+/// Earlier versions used the milliseconds since 1970 as sequence numbers, which stay below this value until 2039. New
+/// sequence numbers start above this value, because a scheduler treats an update with a lower number as old.
 const LEGACY_SEQUENCE_MAX: u64 = 1 << 41;
 
 #[derive(Debug)]
@@ -130,9 +129,8 @@ impl Task {
         if !is_from_master {
             self.acknowledged = self.acknowledged.max(sequence);
         }
-        // The agent and the master number their updates separately, each in rising order. So an acknowledgement only
-        // covers updates from one of these two sources. The search stops at the first higher number from that source,
-        // and updates from the other source stay in the queue.
+        // The queue mixes the agent's updates with the master's own, and each source has its own rising numbers. Drop
+        // only the updates from the source of `sequence`, and keep the others in the queue.
         let own = |status: &TaskStatus| (status.sequence >= MASTER_SEQUENCES) == is_from_master;
         let end = self.tail.iter().take_while(|status| !own(status) || status.sequence <= sequence).count();
         let freed = self.tail.iter().take(end.min(self.sent)).filter(|status| own(status)).count();

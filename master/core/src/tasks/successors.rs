@@ -16,8 +16,8 @@ use std::{collections::BTreeMap, sync::Arc};
 pub(crate) struct ChainHeads(Option<BTreeMap<TaskId, Arc<TaskInfo>>>);
 
 impl ChainHeads {
-    /// Creates an empty table for the launch. The table only records tasks if the launch contains successors, and is
-    /// neither a task group nor for a custom executor.
+    /// Creates an empty table for the launch. The table stays empty unless the launch has successors. It also stays
+    /// empty for a task group or a custom executor, because those cannot have successors.
     pub(crate) fn of(launch: &Launch) -> Self {
         let may_have = !launch.group && launch.executor.is_none();
         let has = || launch.tasks.iter().any(|task| task.successor_of().is_some());
@@ -75,7 +75,8 @@ impl Master {
         successor.charged = charged;
         successor.successors = successors;
         if charged {
-            // The tasks of a chain may have different owners.
+            // The successor may have another owner, so move the resources from the old owner's account to the new
+            // one's.
             let role = successor.role.clone();
             let after = successor.owned_info();
             self.count_for_owners(&key.framework, &role, after.as_slice(), Booking::Add);

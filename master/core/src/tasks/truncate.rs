@@ -48,7 +48,7 @@ fn shorten(text: &mut String) {
     }
 }
 
-/// Keeps each item if the items before it total less than `PART_MAX` bytes.
+/// Keeps the first items, until they add up to `PART_MAX` bytes or more.
 fn keep_first<T>(items: &mut Vec<T>, bytes: impl Fn(&T) -> usize) {
     let mut total = 0;
     items.retain(|item| {

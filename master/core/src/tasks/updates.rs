@@ -53,8 +53,8 @@ impl Master {
             }
             let output = status.take_output().map(|output| ((key.task.clone(), status.sequence), output));
             frameworks.entry(key.framework.clone()).or_default().extend(output);
-            // The master marks the update itself, because an agent does not report that a task was reclaimed if the
-            // agent has version 0.3 or has restarted.
+            // The agent normally marks the update of a reclaimed task. An agent of version 0.3 does not, nor does an
+            // agent that has restarted, so the master marks the update too.
             if self.planner.is_reclaimed(&key) {
                 status.mark_reclaimed();
             }
@@ -229,8 +229,8 @@ impl Master {
             return;
         }
         if let Some(link) = self.agents.get(agent).and_then(|agent| agent.link) {
-            // The acknowledgement waits until the last removal of a framework is stored, because the agent forgets an
-            // update once it is acknowledged.
+            // The agent forgets an update once it is acknowledged. The master may be acknowledging because it has
+            // removed the task's framework, so the message waits until the latest removal is stored.
             self.out.send_agent(self.last_removal, link, ToAgent::Acknowledge(acknowledgements));
         }
     }

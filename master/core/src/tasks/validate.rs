@@ -68,8 +68,8 @@ impl Master {
         Err(reject(RejectionKind::Invalid, at.to_string(), message))
     }
 
-    /// Rejects a task that should run under its owner's Unix id if the agent has version 0.3. Such an agent would look
-    /// the id up as a user name in the task's image, so the image could give the task any rights.
+    /// Rejects a task that should run under its owner's Unix id on an agent of version 0.3. Such an agent takes the id
+    /// for a user name, and looks it up in the task's image. The image could then give the task any rights.
     pub(crate) fn check_unix_id(
         &self,
         id: &AgentId,

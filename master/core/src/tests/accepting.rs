@@ -60,7 +60,7 @@ fn register_old_agent(world: &mut World) {
     world.say(&agent, FromAgent::Register(Box::new(registration)));
 }
 
-/// Such agents skip a launch that they cannot read, with all its tasks.
+/// An old agent would silently skip the whole launch if it cannot read one task. So the master rejects that task.
 #[test]
 fn agents_of_earlier_versions_get_only_tasks_that_they_can_read() {
     let mut world = World::new();
@@ -375,7 +375,7 @@ fn resources_of_rejected_tasks_are_offered_again_at_once() {
         let offers = world.offers(&scheduler).iter().map(|offer| offer.id.clone()).collect::<Vec<_>>();
         assert_eq!(offers.len(), 1, "request {number}");
         let launches = vec![launch(&[task(&format!("t{number}"), resources)])];
-        // The later acceptances ask for the leftover resources to be offered again at once.
+        // From the third request on, the scheduler asks to be offered the unused resources again at once.
         let filters = if number < 2 { Filters::default() } else { Filters { refuse: Duration::ZERO } };
         let acceptances = vec![Acceptance { offers, launches, filters }];
         let request = RequestId::new(format!("request-{number}")).unwrap();

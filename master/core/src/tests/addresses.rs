@@ -1,4 +1,4 @@
-//! Schedulers hear the new hostname of an agent that runs their tasks.
+//! Tests that a scheduler learns the new hostname of an agent that runs its tasks.
 
 use super::harness::{Scheduler, World, framework};
 use crate::Input;
@@ -40,7 +40,7 @@ fn a_new_hostname_reaches_the_scheduler_despite_outages() {
         let agent = world.agent("cpus:1;mem:64");
         let mut scheduler = subscribe(&mut world, None);
         let key = world.run(&scheduler, "t", "cpus:1;mem:64");
-        // In this world, every registration has another hostname.
+        // The test harness gives the agent a new hostname at each registration. `restart` returns that hostname.
         let restart = |world: &mut World, key: &TaskKey| {
             let held = world.held(key, "cpus:1;mem:64", TaskState::Running, &[]);
             format!("host{}", world.register(Some(&agent.id), "cpus:1;mem:64", vec![held]).link.0)

@@ -145,7 +145,7 @@ fn a_kill_waits_for_an_agent_that_is_unreachable() {
     let agent = world.agent("cpus:4");
     let key = world.run(&scheduler, "t", "cpus:1");
     world.update(&agent, &key, TaskState::Running, 1);
-    // A repeated kill never weakens an earlier policy.
+    // The second kill is the strictest. The agent must get that policy, although a milder kill follows.
     for policy in [KillPolicy::default(), KillPolicy::UNDRAINED, KillPolicy::default()] {
         world.call(&scheduler, Call::Kill { tasks: vec![key.task.clone()], policy }).unwrap();
     }

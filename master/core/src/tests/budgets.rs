@@ -88,7 +88,7 @@ fn the_tasks_of_services_count_for_their_owners() {
     assert_eq!(try_tasks(&mut world, &batch, &jobs), [None, Some(RejectionKind::Conflict), None]);
 }
 
-/// Ann's default account is `optics`, below Bob's `lab`.
+/// Builds a policy with the account `lab` and its subaccount `optics`. By default, Bob uses `lab` and Ann `optics`.
 fn with_accounts(lab: AccountBudget) -> Budgets {
     let optics = AccountBudget { parent: Some("lab".into()), ..AccountBudget::default() };
     let accounts = [("lab".into(), lab), ("optics".into(), optics)].into();

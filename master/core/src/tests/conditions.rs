@@ -15,7 +15,7 @@ fn unknown_user() -> AgentCondition {
     AgentCondition::new(ConditionKind::UnknownUser, "ann", "LDAP is down.")
 }
 
-/// Fails the launch of a task as an agent does, and returns the state that the scheduler hears.
+/// Makes the agent report that a launch has failed because of `fault`. Returns the state that the scheduler receives.
 fn fail_launch(
     world: &mut World,
     scheduler: &Scheduler,

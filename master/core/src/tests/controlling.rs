@@ -1,4 +1,4 @@
-//! Changes of running tasks.
+//! Tests the calls that change a running task, such as its time limit.
 
 use super::harness::{AgentHandle, World};
 use proto_types::{ExecutorId, capabilities::Capabilities, link::ToAgent, old_forms::parse_control, scheduling::Call};

@@ -1,4 +1,4 @@
-//! Frameworks that take part in drains.
+//! Tests how a framework's drain policy affects its tasks and notices when an agent drains.
 
 use super::{
     harness::{AgentHandle, Scheduler, World, framework, task_id},
@@ -51,7 +51,7 @@ fn drain(world: &mut World, agent: &AgentHandle, deadline: Option<Duration>, let
     world.operate(OperatorCall::DrainAgent { agent, max_grace, deadline, mark_gone: false, let_jobs_finish }).unwrap();
 }
 
-/// For each event with notices, returns whether it is a snapshot, and whether each of its agents drains.
+/// Returns a pair for each `AgentNotices` event: whether the event is a snapshot, and which of its agents drain.
 fn notices(world: &World, scheduler: &Scheduler) -> Vec<(bool, Vec<bool>)> {
     let notices = world.events[&scheduler.connection].iter().filter_map(|(_, event)| match event {
         Event::AgentNotices(event) => {

@@ -86,10 +86,10 @@ fn tasks_that_ended_before_a_failover_can_still_be_found() {
     let link = Some(agent.link);
     let expected = OperatorReply::Located { framework: scheduler.id.clone(), agent: agent.id.clone(), link };
     assert_eq!(located, Ok(expected));
-    // The agent reports its ended tasks whenever it registers.
+    // The agent reports the same ended tasks again, as it does at each registration. They must not appear twice.
     world.say(&agent, told);
     assert_eq!(shown(&world), 2);
-    // A new task with the id of an old one is not an orphan.
+    // A new task reuses the id of an ended task. The master must track it as a normal task.
     let info = FrameworkInfo { id: Some(scheduler.id), ..framework("f", &["*"]) };
     let again = world.subscribe(info, 1, Wants::default(), None);
     let key = world.run(&again, "t", "cpus:1");
@@ -193,7 +193,7 @@ fn offers_beyond_a_limit_cannot_be_used() {
     let (key, first, second) = with_a_full_agent(&mut world, &scheduler);
     world.advance_alive(Duration::from_secs(40), &[&second]);
     assert_eq!(world.master.agents.get(&first.id).unwrap().state, AgentState::Unreachable);
-    // The agent with the task is unreachable, so the role seems to use nothing.
+    // The agent with the task is unreachable, so the task no longer counts towards the role's limit.
     world.allocate();
     let offers = world.offers(&scheduler);
     assert_eq!(world.offered(&scheduler), ["cpus:4"]);
@@ -332,7 +332,8 @@ fn a_framework_that_never_returns_is_removed_even_after_failovers() {
     }
 }
 
-/// Otherwise its scheduler would have to return before the next tick, long before the agents with its tasks do.
+/// A new leader gives the scheduler as long to return as the agents. With only its own timeout of zero, the framework
+/// would be removed at the first tick.
 #[test]
 fn a_connected_framework_survives_a_failover_despite_a_short_timeout() {
     let mut world = World::new();

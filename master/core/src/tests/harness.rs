@@ -31,11 +31,11 @@ pub(super) struct World {
     pub(super) refused: BTreeMap<ConnectionId, Refusal>,
     replies: BTreeMap<CallId, Result<Reply, Refusal>>,
     operator_replies: BTreeMap<CallId, Result<OperatorReply, Refusal>>,
-    /// The kept places that agents report when they register.
+    /// The ended tasks whose resources are saved for a replacement. Agents report these when they register.
     pub(super) places: Vec<proto_types::link::KeptPlace>,
     /// The volumes that agents report when they register.
     pub(super) volumes: Vec<proto_types::VolumeInfo>,
-    /// The boot that agents report when they register.
+    /// The boot id that agents report when they register.
     pub(super) boot: proto_types::link::Boot,
     /// The principal with which the next schedulers subscribe.
     pub(super) subscriber: Principal,
@@ -142,7 +142,7 @@ impl World {
         self.fail_over_to(self.epoch + 1);
     }
 
-    /// Like [`World::fail_over`], but the new term has this epoch.
+    /// Starts a term with this epoch from the registry. All links and streams are lost.
     pub(super) fn fail_over_to(&mut self, epoch: u64) {
         self.epoch = epoch;
         let cluster = ClusterId::new("c1").unwrap();

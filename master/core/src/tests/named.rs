@@ -31,7 +31,7 @@ pub(super) fn request(name: &str, scheduler: &str) -> Subscribe {
     }
 }
 
-/// The scheduler of a stream, once it is active.
+/// Returns the scheduler on this stream, or `None` if the master has not made it the active scheduler.
 fn active(world: &World, connection: ConnectionId) -> Option<Scheduler> {
     world.events.get(&connection)?.iter().find_map(|(_, event)| match event {
         Event::Subscribed { framework, session, .. } => {
@@ -52,7 +52,7 @@ fn standby(world: &mut World, scheduler: &str) -> ConnectionId {
     connection
 }
 
-/// A scheduler that has been active subscribes again.
+/// Subscribes an earlier scheduler again, with the version of the stored state that it knows. Returns the new stream.
 fn come_back(world: &mut World, earlier: &Scheduler, scheduler: &str, version: u64) -> ConnectionId {
     let mut again = Subscribe { state_version: Some(version), ..request("db", scheduler) };
     again.framework.id = Some(earlier.id.clone());
@@ -75,7 +75,7 @@ fn write(world: &mut World, by: &Scheduler, version: u64, sizes: &[(&str, Option
     world.call(by, Call::WriteState { version, changes: Changes(values.collect()) })
 }
 
-/// The version and the keys that a stream has received.
+/// Returns the version and the keys of the stored state that the master has sent on this stream.
 fn received(world: &World, connection: ConnectionId) -> (u64, Vec<String>) {
     let mut latest = 0;
     let mut received = Entries::default();
@@ -144,7 +144,7 @@ fn a_new_leader_waits_for_the_active_scheduler_but_not_for_ever() {
     standby(&mut world, "s2");
     let back = come_back(&mut world, &first, "s1", 0);
     let first = active(&world, back).unwrap();
-    // The answer to this write was lost with the old leader.
+    // The scheduler repeats its write, because the answer was lost with the old leader. The version must stay 1.
     write(&mut world, &first, 1, &[("a", Some(1))]).unwrap();
     world.registry = world.master.snapshot();
     world.fail_over();
@@ -164,7 +164,8 @@ fn a_late_first_subscription_does_not_let_a_replaced_scheduler_return() {
     let second = start(&mut world, "db", "s2");
     write(&mut world, &second, 1, &[("a", Some(1))]).unwrap();
     close(&mut world, second.connection);
-    // The scheduler abandoned this stream long ago, and reads nothing from it.
+    // An old subscription of s1 arrives late, and makes s1 active again. But s1 no longer reads that stream, so it
+    // misses the write of s2. The master must refuse s1 when it returns with its outdated state.
     let late = start(&mut world, "db", "s1");
     close(&mut world, late.connection);
     let back = come_back(&mut world, &first, "s1", 0);

@@ -1,4 +1,4 @@
-//! A framework keeps its reservations from its owner's other frameworks, and a reservation is charged once.
+//! Tests that a framework's reservations are closed to its owner's other frameworks, and are charged only once.
 
 use super::{
     harness::{AgentHandle, Scheduler, World, launch, principal, role, task},

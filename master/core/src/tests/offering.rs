@@ -145,7 +145,7 @@ fn agents_that_a_scheduler_ignores_are_offered_less_often() {
     let pauses: Vec<u64> = (0..3)
         .map(|_| {
             world.advance_alive(Duration::from_secs(1), &[&agent]);
-            // The scheduler makes a Decline call, but does not name this offer.
+            // The scheduler shows that it is alive with an empty Decline, but still lets its offer expire.
             world.decline(&scheduler, &[], Duration::ZERO);
             pause(&mut world, &scheduler, &[&agent], 29)
         })
@@ -238,7 +238,7 @@ fn an_unused_guarantee_is_kept_free_for_its_role() {
     let owner = world.scheduler("owner", &["a"]);
     world.allocate();
     assert_eq!(world.offered(&owner), ["cpus:4", "cpus:1"]);
-    // The guarantee stays free even while its role does not use it.
+    // The owner uses only one cpu and declines the rest. The greedy framework must still not get the guaranteed cpus.
     world.run(&owner, "t", "cpus:1");
     world.allocate();
     let offers = world.offers(&owner);
@@ -260,7 +260,7 @@ fn withheld_resources_are_offered_once_no_guarantee_needs_them() {
     let offers = world.offers(&other);
     assert!(offers.iter().all(|offer| offer.resources.scalar(&ResourceName::Cpus) == Scalar::ZERO));
     world.decline(&other, &offers, Duration::from_secs(1000));
-    // With another agent, the guarantee has room elsewhere. So the first agent is offered, although it has not changed.
+    // A second agent can cover the guarantee. So the master now offers the first agent, although it has not changed.
     world.agent("cpus:4;gpus:1");
     world.allocate();
     let cpus = |world: &World| {

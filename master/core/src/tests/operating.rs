@@ -31,7 +31,7 @@ fn agent_state(world: &World, id: &AgentId) -> AgentState {
     world.master.agents.get(id).unwrap().state
 }
 
-/// Lists the grace period of each kill of a task, in order. It is `max_grace` if that is set, or else the policy's.
+/// Lists the grace period of each kill that the agent got for a task. A kill's `max_grace` overrides its policy.
 pub(super) fn kills(world: &World, agent: &AgentHandle, task: &str) -> Vec<Option<Duration>> {
     let told = world.to_agents.get(&agent.link).into_iter().flatten();
     told.filter_map(|message| match message {
@@ -304,7 +304,7 @@ fn graces_are_limited_and_what_is_left_at_the_deadline_is_killed_hard() {
     assert_eq!(kills(&world, &agent, "t"), [max_grace]);
     world.advance_alive(Duration::from_secs(21), &[&agent]);
     assert_eq!(kills(&world, &agent, "t"), [max_grace, Some(Duration::ZERO)]);
-    // The deadline has passed for the next leader too.
+    // The next leader must also see that the deadline has passed, and kill the task without a grace period.
     again(&mut world, &scheduler);
     world.advance(Duration::from_secs(1));
     let held = world.held(&key, "cpus:1", TaskState::Running, &[]);
@@ -372,7 +372,7 @@ fn a_deactivated_agent_stays_out_of_service_after_maintenance() {
         world.operate(schedule(&agent.id, 0, Some(now + 1000))).unwrap();
         assert_eq!(duty(&world, &agent.id), "drained");
     }
-    // The same holds for an agent that is deactivated during its maintenance.
+    // The third agent is only deactivated now, during its maintenance. All three must stay out of service afterwards.
     world.operate(OperatorCall::DeactivateAgent(agents[2].id.clone())).unwrap();
     assert_eq!(duty(&world, &agents[2].id), "drained");
     world.advance(Duration::from_secs(2));

@@ -1,4 +1,4 @@
-//! The list of problems, fed with the changes of a real core.
+//! Tests which problems the detector reports when it follows the changes of a real master.
 
 use super::harness::{World, framework};
 use crate::{

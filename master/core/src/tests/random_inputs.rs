@@ -88,7 +88,7 @@ enum Step {
         cpus: u8,
         avoid: usize,
     },
-    /// Seconds pass with a single tick.
+    /// Advances the clock by this many seconds, and then sends one tick.
     Wait(u8),
     FailOver,
     Demand {
@@ -98,7 +98,7 @@ enum Step {
         flags: [bool; 8],
     },
     Reclaimable(u8),
-    /// Allocates without comparing with the reference, which knows no demands.
+    /// Allocates, but skips the comparison with the reference allocator, which does not support demands.
     Offer,
 }
 
@@ -167,7 +167,7 @@ struct Actors {
     schedulers: Vec<Scheduler>,
     tasks: Vec<(TaskKey, usize, Resources, u64, TaskState)>,
     names: u32,
-    /// Whether new tasks keep their places or have time limits.
+    /// Whether each new task sets either `keep_place` or a time limit.
     shares: bool,
 }
 
@@ -289,7 +289,7 @@ impl Actors {
         }
     }
 
-    /// Runs rounds until the master wants no more, and compares each with the reference.
+    /// Runs allocation rounds until the master wants no more. Compares each round with the reference allocator.
     fn allocate(&mut self) {
         let world = &mut self.world;
         if !world.master.wants_allocation() {

@@ -73,7 +73,8 @@ fn a_large_answer_is_split_into_several_messages() {
     assert_eq!(told, names);
 }
 
-/// A leader that was deposed without knowing it cannot store that an agent is gone, so it must not report that either.
+/// A replaced leader may not know that it was replaced, but its writes to the log fail. By waiting for the write, it
+/// never reports a loss that the real leader does not know.
 #[test]
 fn the_loss_of_an_agent_is_only_reported_after_it_is_stored() {
     let mut world = World::new();
@@ -103,7 +104,7 @@ fn after_a_full_reconciliation_a_scheduler_learns_of_tasks_on_late_agents() {
         if has_asked {
             assert_eq!(world.reconcile_all(&scheduler, None), (Vec::new(), false));
         }
-        // The second time, the master knows the task.
+        // The agent registers twice. The second time, the master already knows the task, and must send no update.
         for _ in 0..2 {
             let held = world.held(&key, "cpus:1", TaskState::Running, &[]);
             world.register(Some(&agent.id), "cpus:4", vec![held]);

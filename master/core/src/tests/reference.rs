@@ -61,8 +61,8 @@ impl Reference {
         }
     }
 
-    /// Checks the offers of a round in the order in which they were made, and that none is missing. The order of the
-    /// agents is the allocator's choice.
+    /// Checks that each offer of a round is the one that the reference would make next, and that no offer is missing.
+    /// The real allocator may visit the agents in any order.
     pub(super) fn judge(mut self, master: &Master, made: &[&Offer]) {
         for offer in made {
             let holding = (offer.role.clone(), offer.framework.clone(), offer.resources.clone());
@@ -91,7 +91,8 @@ impl Reference {
                     .extend(self.offer(master, agent, id, role).map(|resources| (role.clone(), id.clone(), resources)));
             }
         }
-        // A scheduler that let offers expire may skip an agent, so that it sees each of them in turn.
+        // If a scheduler has let offers expire, the real allocator may skip it on this agent, so that it is offered
+        // each agent in turn. Such a scheduler only counts as a candidate here if it really got the offer.
         possible.retain(|(role, id, _)| {
             let silent = master.frameworks.get(id).is_some_and(|framework| framework.expiry.unanswered() > 0);
             !silent || made.is_none_or(|made| made.framework == *id && made.role == *role)
@@ -128,7 +129,8 @@ impl Reference {
         (worthwhile && wanted).then_some(resources)
     }
 
-    /// Lists the share and the wait of each entry from the root of the tree down to the framework.
+    /// Returns the framework's sort key. For each entry on the path from the root down to the framework, the key has
+    /// the entry's share and the time since when it has waited.
     fn rank(&self, master: &Master, agent: &AgentId, role: &Role, id: &FrameworkId) -> Vec<(u128, u64)> {
         let share = |counts: &dyn Fn(&Holding) -> bool| self.share(&self.held(counts), agent);
         let mut shares = vec![share(&|held| held.0 == *role && held.1 == *id)];

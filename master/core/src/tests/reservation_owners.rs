@@ -1,4 +1,5 @@
-//! A scheduler's reservation stays free for its owner's work, and its volumes keep their owner without the registry.
+//! Tests that only its owner's tasks use a scheduler's reservation, and that volumes keep their owner if the registry
+//! is lost.
 
 use super::{
     harness::{AgentHandle, Scheduler, World, framework, launch, principal, task},
@@ -26,7 +27,7 @@ fn scheduler(world: &mut World, by: &str) -> Scheduler {
     world.scheduler(by, &["a"])
 }
 
-/// A scheduler like that of `proffer run`.
+/// Subscribes a scheduler that skips other schedulers' reservations, as `proffer run` does.
 fn command(world: &mut World, by: &str) -> Scheduler {
     world.subscriber = principal(by);
     let connection = world.request(Subscribe {
@@ -45,7 +46,7 @@ fn command(world: &mut World, by: &str) -> Scheduler {
     world.subscribed(connection)
 }
 
-/// Ann's scheduler has reserved the database, and wants no offers.
+/// Starts an agent on which Ann's scheduler has made the reservation `database()`. That scheduler suppresses offers.
 fn reserved() -> (World, AgentHandle, Scheduler) {
     let mut world = World::new();
     let agent = world.agent(AGENT);

@@ -39,7 +39,7 @@ pub(super) fn why(refused: Result<impl std::fmt::Debug, Refusal>) -> String {
     refused.unwrap_err().to_string()
 }
 
-/// A task that finds a volume in its sandbox.
+/// Builds a task that mounts the volume at `data` in its sandbox.
 fn with_volume(id: &str, resources: &str, volume: &str) -> Arc<TaskInfo> {
     let source = DirectorySource::Volume(volume.parse().unwrap());
     let directories = vec![Directory { source, path: "data".to_owned(), read_only: false }];
@@ -148,7 +148,7 @@ fn the_data_of_destroyed_volumes_is_eventually_removed() {
     let refused = why(reserve(&mut world, &agent, reservation("s", "a", "cpus:1", &[("v", 100)])));
     assert!(refused.contains("still removing the data"), "{refused}");
     unreserve(&mut world, &agent, "r").unwrap();
-    // The master repeats the request until the agent confirms it, and so does the next leader.
+    // The next leader must ask again for the removal of both volumes, until the agent confirms it.
     world.registry = world.master.snapshot();
     world.fail_over();
     let agent = world.register(Some(&agent.id), "cpus:4;disk:1000", Vec::new());
@@ -196,7 +196,7 @@ fn operators_may_take_back_offers_for_a_role_at_its_limit() {
     reserve(&mut world, &elsewhere, reservation("r", "b", "cpus:4", &[])).unwrap();
     world.allocate();
     assert_eq!(world.offered(&scheduler), ["cpus(a, r):4"]);
-    // A reservation that moves to another role counts there in full.
+    // Moving the second reservation from role b to role a would exceed the limit of role a.
     let refused = why(reserve(&mut world, &elsewhere, reservation("r", "a", "cpus:4", &[])));
     assert!(refused.contains("the limits of role a allow only"), "{refused}");
 }
@@ -251,7 +251,7 @@ fn tasks_on_an_agent_that_has_shrunk_use_idle_reservations() {
     assert_eq!(world.offered(&other), ["cpus(b, r):1"]);
 }
 
-/// After the loss of a registry, tasks return that use reservations that the master no longer knows.
+/// The registry loses a reservation that a task still uses. The task's cpus must then not be offered to others.
 #[test]
 fn tasks_on_forgotten_reservations_use_unreserved_resources() {
     let mut world = World::new();
@@ -279,7 +279,8 @@ pub(super) fn owner(id: &str) -> Arc<TaskInfo> {
     Arc::new(TaskInfo { resources, ..TaskInfo::clone(&with_volume(id, "cpus:1", "v")) })
 }
 
-/// Launches a group that shares a volume and ends the owner. Returns the task that still mounts the volume.
+/// Launches a group of two tasks that share a volume, and ends the task that has the volume among its resources.
+/// Returns the other task, which still mounts the volume.
 fn outlive_the_owner(world: &mut World) -> (Scheduler, AgentHandle, TaskKey) {
     let scheduler = world.scheduler("f", &["a"]);
     let agent = world.agent("cpus:4;disk:1000");

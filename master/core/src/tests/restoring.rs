@@ -33,7 +33,7 @@ fn come_back(world: &mut World, id: &str, epoch: u64, tasks: Vec<AgentTask>) -> 
     agent
 }
 
-/// Returns the epoch above which the next term must begin, or `None` if this term may continue.
+/// If the master has ended its term, returns the epoch that the next term must exceed.
 fn ends_above(world: &World) -> Option<Epoch> {
     let ends = |effect: &crate::Effect| if let Body::EndTerm(epoch) = effect.body { Some(epoch) } else { None };
     let end = world.effects.iter().find(|effect| ends(effect).is_some())?;
@@ -55,7 +55,7 @@ fn an_agent_that_has_seen_a_later_epoch_ends_the_term_and_keeps_its_tasks_in_the
     let key = world.run(&scheduler, "t", "cpus:1");
     world.update(&agent, &key, TaskState::Running, 1);
     let held = world.held(&key, "cpus:1", TaskState::Running, &[]);
-    // The backup is older than everything.
+    // Restore a backup that was made before any agent or framework registered.
     world.registry.clear();
     world.fail_over();
     let agent = come_back(&mut world, agent.id.as_str(), 9, vec![held.clone()]);
@@ -77,7 +77,7 @@ fn an_agent_that_has_seen_a_later_epoch_ends_the_term_and_keeps_its_tasks_in_the
 fn an_epoch_that_another_master_had_is_noticed_too() {
     let mut world = World::new();
     world.fail_over();
-    // In epoch 2 this master has given no id yet, and it has not met this agent.
+    // The agent's id is from epoch 2, but this master has issued no id in epoch 2. So another master had that epoch.
     let agent = come_back(&mut world, "A2-1", 2, Vec::new());
     assert!(!is_refused_as_gone(&world, &agent));
     assert_eq!(ends_above(&world), Some(Epoch(2)));

@@ -1,4 +1,4 @@
-//! Missing servers stay problems, also under the next leader.
+//! Tests that the detector keeps reporting a missing server, even after a change of leader.
 
 use super::problems::Monitored;
 use crate::{
@@ -21,7 +21,7 @@ struct Process {
 }
 
 impl Monitored {
-    /// Starts a server in a directory that has this id.
+    /// Starts a server with this id, and lets it report to the master.
     fn start(&mut self, role: &str, address: &str, id: &str) -> Process {
         let [role, address, principal, machine] = [role, address, "service:s", "10.0.0.1"].map(str::to_owned);
         let state = ServerState { id: id.to_owned(), ..ServerState::default() };

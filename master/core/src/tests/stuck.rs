@@ -1,4 +1,4 @@
-//! Tasks and schedulers that make no progress are problems.
+//! Tests that the detector reports tasks and schedulers that make no progress.
 
 use super::{
     harness::{AgentHandle, Scheduler, launch, task},
@@ -57,7 +57,7 @@ fn a_successor_may_wait_for_its_turn() {
 
 #[test]
 fn a_killed_task_is_a_problem_a_minute_after_its_time_is_up() {
-    // An executor that hangs does not even report the kill.
+    // The task may also stay RUNNING, because a hanging executor does not report KILLING.
     for reported in [TaskState::Running, TaskState::Killing] {
         let (mut monitored, agent, scheduler, key) = with_task();
         monitored.world.update(&agent, &key, reported, 1);

@@ -12,7 +12,7 @@ fn successor(name: &str, first: &str, resources: &str) -> Arc<TaskInfo> {
     successor
 }
 
-/// Task a has the whole agent, and b and c wait for it.
+/// Launches the task `a`, which takes the whole agent, and its successors `b` and `c`.
 fn with_chain() -> (World, Scheduler, AgentHandle, [TaskKey; 3]) {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);

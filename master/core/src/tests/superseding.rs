@@ -77,7 +77,7 @@ fn a_returning_scheduler_does_not_supersede_itself() {
         request.resume.as_mut().unwrap().after_event = after_event;
         let back = next(&mut world, request.clone());
         assert_eq!(closed(&world, scheduler.connection), Some(CloseReason::Reconnected));
-        // The answer was lost, so the scheduler subscribes again with the session that it knows.
+        // The scheduler has missed the master's answer, so it repeats the subscription with its old session.
         let again = next(&mut world, request);
         assert_eq!(closed(&world, back.connection), Some(CloseReason::Reconnected));
         scheduler = again;

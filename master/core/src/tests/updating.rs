@@ -81,7 +81,7 @@ fn a_broken_stream_resumes_after_its_last_event() {
     assert_eq!(world.updates(&again), [(TaskState::Running, 1)]);
 }
 
-/// The new stream must not deliver an event that still waits for its log entry on the old stream.
+/// An update that waits for its log entry must keep waiting when the master resends it on a resumed stream.
 #[test]
 fn events_of_a_resumed_stream_wait_for_their_log_entries() {
     let mut world = World::new();

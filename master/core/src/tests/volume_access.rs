@@ -1,4 +1,4 @@
-//! A user's framework does not get the volumes of apps, although it has their role.
+//! Tests that a user's framework cannot use the volumes of apps, even if it has the same role as the apps.
 
 use super::{
     harness::{AgentHandle, Scheduler, World, launch, principal},
@@ -22,7 +22,7 @@ fn unreserve(agent: &AgentHandle) -> Call {
     Call::Unreserve { agent: agent.id.clone(), reservation: database().id }
 }
 
-/// Tries to launch a task on the volume, and returns the rejection. The other framework is offered nothing.
+/// Lets `scheduler` launch a task on the volume, while `other` suppresses its offers. Returns the rejection, if any.
 fn try_launch(world: &mut World, scheduler: &Scheduler, other: &Scheduler) -> Option<String> {
     world.call(other, Call::Suppress(Vec::new())).unwrap();
     world.allocate();

@@ -14,14 +14,14 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// This agent is too small to hold the volume twice.
+/// The agent's disk has room for only one volume of the size that these tests use.
 const AGENT: &str = "cpus:4;disk:150";
 
 fn database() -> ReservationInfo {
     reservation("r", "a", "", &[("v", 100)])
 }
 
-/// From now on, agents report the volume.
+/// Makes agents report the database's volume whenever they register from now on.
 fn put_on_disk(world: &mut World) {
     world.volumes = VolumeInfo::of_reservation(&database()).collect();
 }
@@ -62,7 +62,7 @@ fn a_restored_removal_spares_a_newer_volume_of_that_id() {
     restore(&mut world, backup);
     let agent = world.register(Some(&agent.id), AGENT, Vec::new());
     assert_eq!((&*listed(&world, &agent), is_wiped(&world, &agent)), ("v Unreserved", false));
-    // A removal after the restore survives a leader change.
+    // Remove the volume again after the restore. This time, the next leader must repeat the removal.
     remove(&mut world, &agent).unwrap();
     world.registry = world.master.snapshot();
     world.fail_over();
