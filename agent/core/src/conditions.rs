@@ -88,9 +88,8 @@ impl Conditions {
         condition
     }
 
-    /// Whether an image counts as too large for this machine. That is the case if the image fails for lack of disk
-    /// space a second time, after the condition from the first failure has expired. By then, the agent has already
-    /// tried to free disk space.
+    /// Whether an image is too large for this machine. After an image first fails for lack of disk space, the agent
+    /// tries to free space, and the condition expires. If the image then fails again, it counts as too large.
     fn is_too_large(&mut self, fault: &AgentCondition) -> bool {
         let launch_conditions = self.launch_faults.iter().map(|recorded| &recorded.condition);
         let mut of_image = launch_conditions.filter(|condition| condition.subject == fault.subject);

@@ -17,8 +17,8 @@ pub struct Config {
     /// The GPUs that tasks may get. The list has at least as many entries as the agent's `gpus` resource. With `None`,
     /// the agent knows of no GPUs, and does not hide any GPU from tasks.
     pub gpus: Option<Vec<GpuDevice>>,
-    /// The machine-wide index of each GPU. A program that can open all GPUs of the machine is told by these indexes
-    /// which GPUs to use. If a GPU has no entry here, the program gets the GPU's name instead.
+    /// The machine-wide index of each GPU. If a program can open all GPUs of the machine, the agent tells it by these
+    /// indexes which GPUs to use. If a GPU has no entry here, the program gets the GPU's name instead.
     pub gpu_indexes: BTreeMap<GpuDevice, usize>,
     pub has_amd_gpus: bool,
     /// The cores that tasks may be pinned to, in order of preference. If the list is empty, no task is pinned.

@@ -68,8 +68,8 @@ impl Agent {
             return;
         }
         let registration_state = self.link.as_ref().map_or(RegistrationState::NotSent, |link| link.registration_state);
-        // The master sends this ping while it reads the registration. Accept the ping even from a master with an
-        // outdated epoch, because that master must read the whole registration to learn of the higher epoch.
+        // The master sends this ping while it reads a large registration. Keep waiting even if the master's epoch is
+        // outdated, because the master only learns of the higher epoch once it has read the whole registration.
         if registration_state == RegistrationState::Sent && message == ToAgent::Ping(REGISTRATION_PING) {
             self.reset_master_timeout();
             return;
@@ -176,10 +176,11 @@ impl Agent {
         }
     }
 
-    /// Handles a master's refusal of the registration. The master may belong to another cluster, so the agent does not
-    /// record the master's epoch. The agent shows the reason to the operator even if that epoch is outdated. The
-    /// exception is the refusal that marks the agent as GONE, which the agent only accepts from a master with a current
-    /// epoch.
+    /// Handles a master's refusal of the registration. The agent does not record the master's epoch, because the master
+    /// may belong to another cluster.
+    ///
+    /// The agent shows any master's reason to the operator. But it obeys the reason `Gone` only if the epoch is
+    /// current.
     fn on_refused(&mut self, link: LinkId, epoch: Epoch, reason: RefusedReason, message: String) {
         if reason == RefusedReason::Gone && self.is_stale_epoch(epoch) {
             self.close_stale_link(link, epoch);

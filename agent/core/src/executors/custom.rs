@@ -70,8 +70,7 @@ impl Agent {
     }
 
     /// Removes and returns the launches that wait for this executor's exit. If the framework or the agent is stopping,
-    /// this function refuses the launches instead. Refusing them later would not work, because the framework's state
-    /// may be removed together with the executor.
+    /// this refuses the launches right now, because the framework's record may be removed together with the executor.
     pub(super) fn take_held_launches(&mut self, framework: &FrameworkId, id: &ExecutorId) -> Vec<AgentLaunch> {
         let Some(executor) = self.frameworks.change_executor(framework, id) else {
             debug_assert!(false, "end_with_tasks removes the executor only after this call");
@@ -87,9 +86,11 @@ impl Agent {
     }
 
     /// Reports the tasks that a dead custom executor never received as DROPPED, so that the scheduler can launch them
-    /// again. A task that was still queued is dropped. A task that was already sent is only dropped if the executor had
-    /// reported the end of an earlier task and then exited with 0, as an idle executor does. In all other cases, the
-    /// executor may have started the task without reporting it, and a new launch would fail again.
+    /// again.
+    ///
+    /// A queued task was certainly not received. A sent task counts as not received only if the executor seems to have
+    /// left because it was idle: it had ended an earlier task, and it exited with 0. Otherwise, the executor may have
+    /// started the task without reporting it, and a new launch would fail again.
     pub(super) fn drop_unstarted(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else {
             debug_assert!(false, "on_executor_dead has just found the executor");

@@ -86,9 +86,10 @@ impl Fact {
         matches!(self, Self::Identified { .. } | Self::Abandoned | Self::EpochSeen(_))
     }
 
-    /// Whether the fact must be synced before a master learns of it. If a crash of the machine loses the record of a
-    /// task's launch or an executor's start, no harm is done, because the processes die in the crash too. But if the
-    /// crash loses the record of a task's end, the agent would report the task a second time, as failed.
+    /// Whether the fact must be synced before a master learns of it.
+    ///
+    /// A task's end must be synced. If a crash of the machine lost that record, the agent would report the task again,
+    /// as failed. The start of a task or an executor needs no sync, because their processes die in the crash too.
     #[must_use]
     pub fn should_be_synced(&self) -> bool {
         match self {

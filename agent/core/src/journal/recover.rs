@@ -159,8 +159,9 @@ impl Agent {
     fn allow_for_lost_updates(&mut self) {
         for key in self.frameworks.select(|task| !task.is_over()) {
             if let Some(task) = self.frameworks.change_task(&key) {
-                // An earlier run of the agent may also have skipped sequence numbers, and failed to journal the skip.
-                // The wall clock's value is higher than any number that such a run has used.
+                // Skip the numbers that lost updates may have used. An earlier run may have skipped too, without a
+                // record in the journal. So also go up to the wall clock's value, which is higher than any number of
+                // that run.
                 task.sequence = (task.sequence + UPDATES_LOST_MAX).max(self.now.wall.0);
                 // A lost update may have told the scheduler that the task will never start. The executor may therefore
                 // adopt the task if it is running, but must not start it.

@@ -57,8 +57,8 @@ fn framework_facts(id: &FrameworkId, framework: &Framework, facts: &mut Vec<Fact
     let (from_earlier_start, present): (Vec<_>, Vec<_>) = active.partition(|task| task.is_from_earlier_start);
     let orphaning: BTreeSet<_> = from_earlier_start.iter().map(|task| &task.executor).collect();
     launch_facts(id, from_earlier_start, facts);
-    // When a replay meets a second start of an executor, it marks the executor's tasks as orphaned, so that they are
-    // adopted instead of started. That affects the launches written above, but not the launches written below.
+    // Write the start of these executors a second time. The replay then takes them for restarted, so that they adopt
+    // the tasks written above instead of starting them. The tasks written below are not affected.
     let again = orphaning.into_iter().filter_map(|executor| framework.executors.get(executor));
     facts.extend(again.map(starting));
     launch_facts(id, present, facts);

@@ -71,8 +71,8 @@ impl Agent {
         self.gpu_index(&name).unwrap_or(name)
     }
 
-    /// Takes as many GPUs out of `free` as `resources` contains. `free` is a cache: if it is `None`, this function
-    /// computes the list of free GPUs, but only when a GPU is needed.
+    /// Takes the number of GPUs in `resources` out of `free`. `free` caches the list of free GPUs, and is filled when a
+    /// GPU is first needed.
     pub(crate) fn assign_free(&self, resources: &Resources, free: &mut Option<Vec<GpuDevice>>) -> Vec<GpuDevice> {
         // An earlier release may have launched a task with a fraction of a GPU. Such a task gets no GPU of its own.
         self.take_free(resources.gpus().unwrap_or(0), free)

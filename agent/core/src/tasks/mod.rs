@@ -41,8 +41,8 @@ pub(crate) struct Task {
     pub(crate) gpus: Vec<GpuDevice>,
     pub(crate) group: Option<GroupId>,
     pub(crate) delivery: Delivery,
-    /// Whether the executor was restarted after the task's launch. A snapshot then lists the launch before the
-    /// executor's last start, so that replaying the snapshot marks the task as `Delivery::Orphaned`.
+    /// Whether the executor was restarted after the task's launch. A snapshot must preserve this order, so that its
+    /// replay marks the task as `Delivery::Orphaned`.
     pub(crate) is_from_earlier_start: bool,
     pub(crate) latest: TaskStatus,
     /// The number that the executor gave to the latest update that the agent accepted for this task. The agent resets

@@ -49,9 +49,8 @@ impl Agent {
             ended.extend(self.frameworks.task(&key).filter(|task| task.is_over()).map(|_| key));
         }
         if can_wait {
-            // Each of these tasks has a successor queued behind it, so the updates can wait for a batch. For short
-            // tasks, a message per update would cost the master and the scheduler more than running the task costs the
-            // agent.
+            // A successor is queued behind each of these tasks, so their updates can wait for a batch. For short tasks,
+            // handling one message per update would cost the master and the scheduler more than the task itself costs.
             self.chains.defer(written, accepted);
         } else {
             self.send_updates(written, accepted);
@@ -152,9 +151,8 @@ impl Agent {
         status
     }
 
-    /// Remembers the resources of an ended task, which the master may hold back for a replacement task. No replacement
-    /// will start here if the task was killed for another role's guarantee, or if its framework is shutting down. Such
-    /// tasks are skipped.
+    /// Remembers the resources of an ended task, so that the master can hold them back for a replacement. Skips a task
+    /// that gets no replacement here: its framework is shutting down, or it was killed for another role's guarantee.
     fn remember_place(&mut self, key: &TaskKey) {
         let framework = self.frameworks.by_id.get(&key.framework).filter(|known| known.state == FrameworkState::Active);
         let Some(task) = framework.and_then(|framework| framework.tasks.get(&key.task)) else { return };

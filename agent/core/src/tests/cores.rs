@@ -19,7 +19,7 @@ fn restart(world: &mut World) {
     world.register();
 }
 
-/// A task that requests exclusive cores, and has inherited the variable with another task's cores.
+/// Builds a task that requests exclusive cores. Its environment has a stale list of cores, as if from another task.
 fn pinned(name: &str, needs: &str) -> Arc<TaskInfo> {
     let mut task = task(name, needs);
     Arc::make_mut(&mut task).options.exclusive_cores = true;

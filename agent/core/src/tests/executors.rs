@@ -373,7 +373,8 @@ fn an_outdated_executor_is_replaced_only_when_a_new_task_arrives() {
     assert_eq!(world.done(), ["machine: start built-in", "executor: subscribed", "executor: launch a (adopt) b"]);
 }
 
-/// The agent starts a custom executor under the Unix id, so the executor itself needs no support for such ids.
+/// This executor lacks the capability for Unix ids. It still gets the task, because the agent itself switches to the
+/// Unix id when it starts a custom executor.
 #[test]
 fn a_custom_executor_is_not_replaced_for_a_unix_id() {
     let mut world = World::new();

@@ -9,7 +9,7 @@ fn keeping(name: &str, needs: &str, seconds: u64) -> Arc<TaskInfo> {
     task
 }
 
-/// Three tasks have ended, and two of them keep their places.
+/// Runs three tasks to their end. Two of them set `keep_place`, so their resources are saved for replacements.
 fn with_places() -> World {
     let mut world = World::new();
     world.launch(&[keeping("a", "cpus:1", 5), keeping("b", "cpus:2", 20), task("c", "cpus:1")]);

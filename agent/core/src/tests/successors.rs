@@ -11,7 +11,7 @@ fn successor(name: &str) -> Arc<TaskInfo> {
     successor
 }
 
-/// Task a has all cpus, and b and c wait for it.
+/// Launches the task `a`, which takes all cpus, and its successors `b` and `c`.
 fn with_chain() -> (World, ConnectionId) {
     let mut world = World::new();
     world.launch(&[task("a", ALL), successor("b"), successor("c")]);
@@ -56,7 +56,8 @@ fn a_killed_successor_is_skipped() {
     assert_eq!(launches_and_updates(&mut world), ["executor: launch c"]);
 }
 
-/// The master drops waiting successors when the agent registers, and may offer their resources to others.
+/// When the agent registers again, the master drops the waiting successors, and may offer their resources to others. So
+/// the agent must not start them.
 #[test]
 fn successors_are_forgotten_with_the_link() {
     let (mut world, connection) = with_chain();

@@ -91,7 +91,7 @@ impl World {
         Self::sabotaged(crate::Sabotage::default())
     }
 
-    /// Like [`Self::new`], but the agent breaks these rules.
+    /// Creates an admitted agent that breaks these rules on purpose.
     pub(crate) fn sabotaged(sabotage: crate::Sabotage) -> Self {
         let mut world = Self::with(sabotage);
         world.open_link();
@@ -237,7 +237,7 @@ impl World {
         self.master(ToAgent::Acknowledge(vec![(key(task), sequence)]));
     }
 
-    /// Subscribes as the latest start of the executor.
+    /// Subscribes an executor with the token of its latest start. `has` lists the tasks that the executor reports.
     pub(crate) fn attach(&mut self, executor: &str, has: &[&str], unacknowledged: Vec<NumberedStatus>) -> ConnectionId {
         let token = self.token(executor);
         self.attach_as(executor, &token, has, unacknowledged)
@@ -350,8 +350,8 @@ impl World {
         }
     }
 
-    /// Checks that updates come in order without gaps, that a repeated update is unchanged, and that none follows a
-    /// terminal one.
+    /// Checks that a task's updates come in order and without gaps, and that a repeated update is unchanged. No update
+    /// may follow a terminal update.
     fn check_update(&mut self, status: &TaskStatus) {
         let Some(newest) = self.seen.get(&status.task) else {
             self.seen.insert(status.task.clone(), status.clone());
