@@ -223,7 +223,7 @@ impl Role {
         Self::stored(text)
     }
 
-    /// Like [`Self::new`], but without the limit on the length, because earlier versions stored longer roles.
+    /// Creates a role from stored text. The text may have any length, because earlier versions allowed longer roles.
     ///
     /// # Errors
     /// The part of the path that is not allowed.

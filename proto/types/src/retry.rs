@@ -24,7 +24,7 @@ impl Backoff {
         pause
     }
 
-    /// The pause after a failed attempt, if `failures` other attempts had failed before that attempt.
+    /// The pause after a failed attempt. `failures` counts the earlier failures, so 0 gives the first pause.
     #[must_use]
     pub fn pause_after(&self, failures: u32) -> Duration {
         self.first.saturating_mul(2_u32.saturating_pow(failures)).min(self.max)

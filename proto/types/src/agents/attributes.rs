@@ -3,9 +3,11 @@
 use crate::resources::{Ranges, Scalar};
 use std::fmt;
 
-/// The name of the attribute that holds the version of the agent's Docker engine. The agent sets the attribute if the
-/// engine answers when the agent starts. An agent without the attribute may still have an engine, because the engine
-/// may have started later, and because agents of release 0.2 never set the attribute.
+/// The name of the attribute that holds the version of the agent's Docker engine. The agent sets it at startup if the
+/// engine answers.
+///
+/// An agent may have an engine but lack the attribute. The engine may have started later, or the agent may be of
+/// release 0.2.
 pub const DOCKER_ENGINE: &str = "docker-engine";
 
 /// The name of the attribute that holds the address of the DNS server that an agent's tasks use.

@@ -150,7 +150,7 @@ impl AgentCondition {
     pub fn new(kind: ConditionKind, subject: &str, message: &str) -> Self {
         let line = |text: &str| text.replace(char::is_control, " ");
         let subject = line(&subject[..subject.floor_char_boundary(Self::SUBJECT_BYTES_MAX)]);
-        // Leave room for the remark that `shortened` adds, so that a shortened message is never shortened again.
+        // Cut 64 bytes more, because `shortened` adds a remark. The result then fits, and is not cut again later.
         let is_short = message.len() <= Self::MESSAGE_BYTES_MAX;
         let message = if is_short { line(message) } else { shortened(line(message), Self::MESSAGE_BYTES_MAX - 64) };
         Self { kind, subject, message }

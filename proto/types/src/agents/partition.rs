@@ -56,7 +56,7 @@ pub fn meets_any(agent: &AgentInfo, alternatives: &[Constraint]) -> bool {
 /// # Errors
 /// Returns the part of the text that is not valid.
 pub fn alternatives(text: &str) -> Result<Vec<Constraint>, &str> {
-    // `name=a|b` is one constraint with the value `a|b`, as in earlier releases.
+    // `name=a|b` is not split. It stays one constraint with the value `a|b`, as in earlier releases.
     let is_one_value = text.split_once('=').is_some_and(|(name, value)| !name.contains('|') && !value.contains('='));
     let several = text.split('|').map(alternative).collect::<Result<_, _>>().ok().filter(|_| !is_one_value);
     several.map_or_else(|| alternative(text).map(|constraint| vec![constraint]), Ok)

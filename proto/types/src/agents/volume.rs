@@ -25,14 +25,14 @@ pub struct VolumeInfo {
     pub path: Option<String>,
     /// The note that the scheduler attached to the last task that used the volume.
     pub note: Option<String>,
-    /// The owner of the volume's last reservation. This field takes effect once the master's registry no longer has the
+    /// The owner of the volume's last reservation. The master uses this field if its registry no longer has the
     /// reservation.
     pub owner: Option<Principal>,
-    /// The framework that made the volume's last reservation. This field takes effect once the master's registry no
-    /// longer has the reservation.
+    /// The framework that made the volume's last reservation. The master uses this field if its registry no longer has
+    /// the reservation.
     pub framework: Option<crate::FrameworkId>,
-    /// The resources other than volumes that the volume's last task used from the same reservation. They are listed as
-    /// unreserved resources. Only agents know these resources.
+    /// The other resources, such as cpus, that the volume's last task used from the same reservation. They are listed
+    /// without the reservation, and exclude volumes. Only agents know them.
     pub resources: Resources,
 }
 
@@ -104,9 +104,8 @@ impl VolumeInfo {
     }
 }
 
-/// Returns the path to store in a volume's description. The task of an app or a pod must state the path in its options,
-/// because a pod identifies its volumes by name rather than by mount path. For other tasks, the default is the path at
-/// which the task mounts the volume.
+/// Returns the path to store in a volume's description. It comes from the task's options, or else from the task's mount
+/// of the volume. Apps and pods must use the options, because a pod identifies its volumes by name.
 fn path_of<'a>(task: &'a TaskInfo, id: &VolumeId) -> Option<&'a String> {
     let mut directories = task.command.directories.iter().filter(|_| task.options.app_id.is_none());
     let mounted = directories.find(|directory| matches!(&directory.source, DirectorySource::Volume(own) if own == id));

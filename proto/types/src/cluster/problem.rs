@@ -52,8 +52,8 @@ pub enum ProblemKind {
     ContainerWaiting,
     /// A service, or a role with a guarantee, waits for resources that other frameworks hold.
     RoomHeld,
-    /// Newer work keeps overtaking waiting work, or resources that the master holds back for waiting work have been
-    /// idle for a long time.
+    /// Work has waited for a long time. Either newer work keeps overtaking it, or the resources that the master holds
+    /// back for it stay idle.
     LongWait,
     /// A machine that ran several parts of the cluster no longer answers at all.
     MachineDown,

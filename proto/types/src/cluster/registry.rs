@@ -50,7 +50,7 @@ pub enum Fact {
         /// The agent's id.
         agent: AgentId,
     },
-    /// An operator marked an agent as GONE.
+    /// An agent was marked as GONE, by an operator or because it was unreachable for too long.
     AgentMarkedGone {
         /// The agent's id.
         agent: AgentId,

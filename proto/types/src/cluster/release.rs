@@ -20,8 +20,8 @@ impl Release {
         Some(Self { major: numbers.next()?.ok()?, minor: numbers.next()?.ok()? })
     }
 
-    /// Whether another release lies between `self` and `other`. Version numbers don't show which release came just
-    /// before `N.0`, so every release of the previous major version counts as adjacent to `N.0`.
+    /// Whether another release lies between `self` and `other`. Any release of the previous major version counts as
+    /// adjacent to `N.0`, because the numbers do not show which of them was the last.
     fn is_far_from(self, other: Self) -> bool {
         let older = self.min(other);
         let newer = self.max(other);
@@ -56,9 +56,11 @@ pub struct Newer {
 }
 
 impl Newer {
-    /// Explains why stored state could not be read. `writer` is the version that wrote the state. Returns the error if
-    /// `writer` belongs to a newer release than this program, and `None` otherwise. A newer writer alone does not make
-    /// state unreadable. Only the format number in the state's header decides whether the state can be read.
+    /// Returns this error if the version `writer`, which wrote some stored state, is of a newer release than this
+    /// program.
+    ///
+    /// Call this only to explain a read that has failed. State from a newer release is often readable, and only the
+    /// format number in its header decides that.
     #[must_use]
     pub fn of(writer: &str) -> Option<Self> {
         (Release::of(writer)? > Release::of(VERSION)?).then(|| Self { writer: writer.to_owned() })

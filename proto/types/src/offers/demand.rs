@@ -28,8 +28,8 @@ pub struct Demand {
     pub role: Option<Role>,
     /// The resources that each task needs. The master never holds ports back for a demand.
     pub resources: Quantities,
-    /// The resources that one task needs on each agent. Set this for a gang whose tasks differ in size from agent to
-    /// agent. `resources` is then the mean over the tasks.
+    /// The resources that one task needs on each agent. Set this if the tasks must start together and their size
+    /// differs from agent to agent. `resources` is then the average size of a task.
     pub resources_by_agent: BTreeMap<AgentId, Quantities>,
     /// The number of waiting tasks. The master ignores a demand whose count is 0.
     pub count: u32,
@@ -51,19 +51,19 @@ pub struct Demand {
     /// Running tasks of this framework that the waiting tasks replace. When a listed task ends, the master holds that
     /// task's resources back for this demand. Send the demand before you kill the listed tasks.
     pub replaces: Vec<TaskId>,
-    /// The `max_completion_time` of the tasks. Tasks with a time limit may run on resources that the master is holding
-    /// back for another demand, as long as the other demand cannot use these resources yet.
+    /// The `max_completion_time` of the tasks. With a time limit, the tasks may borrow resources that the master holds
+    /// back for another demand, until that demand can use them.
     pub time_limit: Option<Duration>,
     /// Reserves all matching agents for the framework during this period, whatever `resources` says. The framework's
     /// principal needs the permission `operate`.
     pub period: Option<Unavailability>,
     /// Limits the reservation in `period` to the agents in this [host list](lists_host). The default is all agents.
     pub hosts: Option<String>,
-    /// Whether the master offers the resources that it has held back so far, even before they are enough for the
-    /// demand. This is for schedulers that do their own backfill.
+    /// Whether the master offers the held-back resources even while they are too few for the demand. The scheduler can
+    /// then run smaller tasks on them in the meantime (backfill).
     pub offer_parts: bool,
-    /// Whether the scheduler is delaying the launch of these tasks on purpose. The master then only holds back the
-    /// resources of ended tasks that wait for a replacement, and collects no further resources for the demand.
+    /// Whether the scheduler is delaying these tasks on purpose. The master then collects no resources for the demand.
+    /// It only keeps holding back the resources of ended tasks for their replacements.
     pub delayed: bool,
     /// Whether these tasks are missing instances of a service. If so, `proffer status` reports a problem when other
     /// frameworks hold the resources that the tasks need.

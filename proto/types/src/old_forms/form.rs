@@ -47,8 +47,8 @@ impl Form {
         Self { field, kind: "variable", name }
     }
 
-    /// Returns the field's value. If the field is unset, the value comes from the label or variable in `texts`. That
-    /// entry is removed from `texts` if `write` would restore exactly the same text.
+    /// Returns the field's value. If the field is unset, the value comes from the label or variable in `texts`. Removes
+    /// that label or variable, unless `write` would spell its value differently.
     pub(super) fn read<T: Display + FromStr + PartialEq>(
         self,
         field: Option<T>,

@@ -1,9 +1,8 @@
 //! The old forms of a task's options: the labels and environment variables that earlier releases used instead.
 //!
-//! When a task is read, each such label or variable is moved into its option. When the task is written, the label or
-//! variable is added again. If its value has an unusual spelling, reading sets the option but also keeps the label or
-//! variable, so that the spelling is passed on unchanged. A malformed value sets no option. It is passed on too, and
-//! causes an error where the option is used.
+//! Reading a task moves each such label or variable into its option, and writing the task adds it again. In two cases,
+//! the label or variable stays and is passed on unchanged. A value with an unusual spelling stays, and also sets the
+//! option. A malformed value stays, sets no option, and causes an error where the option is used.
 
 use super::form::{Contradiction, Form, Value};
 use crate::{
@@ -46,7 +45,7 @@ pub fn take(labels: &mut Labels, variables: &mut Labels) -> TaskOptions {
     merge(TaskOptions::default(), labels, variables).unwrap_or_default()
 }
 
-/// Like [`take`], but for a task that already has some options set in `fields`.
+/// Moves the options in a task's labels and variables into `fields`, and returns the result.
 ///
 /// # Errors
 /// An option is set in `fields`, and its label or variable has a different value.

@@ -27,8 +27,8 @@ impl FromExecutor {
             Self::Subscribe(mut subscription) => {
                 let mut parts = batches(std::mem::take(&mut subscription.unacknowledged), BATCH_MAX).into_iter();
                 subscription.unacknowledged = parts.next().unwrap_or_default();
-                // Some terminal updates now follow in later messages, so list their tasks in the subscription. If the
-                // subscription had neither a task nor its terminal update, the agent would launch the task again.
+                // A task's terminal update may have moved to a later message. List such a task as running, because the
+                // agent would launch a task again that the subscription does not mention.
                 let later = parts.as_slice().iter().flatten().map(|update| &update.status);
                 let ended = later.filter(|status| status.state.is_terminal());
                 subscription.tasks.extend(ended.map(|status| status.task.clone()));
@@ -105,7 +105,7 @@ pub enum ToExecutor {
         /// The time between SIGTERM and SIGKILL. If it is `None`, each task's own grace period applies.
         grace: Option<Duration>,
     },
-    /// Like `Shutdown`, but it also tells a custom executor that its framework was removed.
+    /// The framework was removed, so kill all tasks and exit. A custom executor may also delete its data.
     FrameworkRemoved,
 }
 

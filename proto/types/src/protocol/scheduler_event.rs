@@ -17,8 +17,8 @@ pub enum SchedulerEvent {
     /// The keys and values that the master stores for the named framework. This event comes once, directly before the
     /// first `Subscribed`.
     StoredState(Entries),
-    /// Reconciliation is complete. The master has answered for every task that the scheduler has asked about since the
-    /// scheduler last subscribed without resuming an earlier subscription.
+    /// Reconciliation is complete: the master has answered for every task that the scheduler has asked about. This
+    /// covers all queries since the last subscription that was not resumed.
     Reconciled,
     /// The scheduler is subscribed.
     Subscribed {

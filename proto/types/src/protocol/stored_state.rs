@@ -8,8 +8,8 @@ pub const STATE_BYTES_MAX: u64 = 3 << 20;
 /// The maximum length of a key, in bytes.
 pub const KEY_BYTES_MAX: usize = 256;
 
-/// The maximum size of a value, in bytes. Large writes are split into parts. The limit ensures that an almost full part
-/// plus one more value still fits into a message, and into an entry of the registry's log.
+/// The maximum size of a value, in bytes. A large write is split into parts, and each part may end with one value of
+/// this size. Such a part must still fit into a message, and into an entry of the registry's log.
 pub const VALUE_BYTES_MAX: usize = 512 << 10;
 
 /// [`Changes::into_parts`] starts a new part once the current part has this many bytes.

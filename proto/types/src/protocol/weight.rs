@@ -88,8 +88,8 @@ impl Weigh for crate::demand::OfferDetails {
 
 impl Weigh for Offer {
     fn weight(&self) -> usize {
-        // The entries of an agent's total resources have no reservations or volumes, so each entry is smaller than the
-        // estimate for an ordinary resource.
+        // An offer includes the agent's total resources. These have no reservations or volumes, so count each of them
+        // as `TOTAL` bytes instead of `RESOURCE` bytes.
         let totals = self.agent_info.resources.weight() - (RESOURCE - TOTAL) * self.agent_info.resources.iter().len();
         4 * BASE + self.agent_info.weight() + totals + self.resources.weight()
     }
@@ -279,7 +279,7 @@ pub fn batches<T: Weigh>(items: impl IntoIterator<Item = T>, max: usize) -> Vec<
     batches_by(items, max, Weigh::weight)
 }
 
-/// Like [`batches`], but the function `weigh` estimates the size of each item.
+/// Splits a list into batches of at most the size `max`. `weigh` estimates the size of each item.
 pub fn batches_by<T>(items: impl IntoIterator<Item = T>, max: usize, weigh: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let mut batches: Vec<Vec<T>> = Vec::new();
     let mut weight = 0;

@@ -276,7 +276,7 @@ fn add_value(mine: &mut Value, other: &Value) {
     }
 }
 
-/// Like [`add_value`], but it moves the items of a set instead of copying them.
+/// Adds `other` to `mine`. The items of a set are moved instead of copied.
 fn add_owned_value(mine: &mut Value, other: Value) {
     match (mine, other) {
         (Value::Set(mine), Value::Set(other)) => mine.extend(other),

@@ -84,9 +84,8 @@ impl Quantities {
         self.combine(resources, is_unreserved, Scalar::saturating_sub);
     }
 
-    /// Updates each amount by calling `combine` with the scalar of the same name in `resources`. A resource is skipped
-    /// if `counts` returns false for it. `counts` must return true for every unreserved resource, because the fast path
-    /// for unreserved resources does not call `counts`.
+    /// Calls `combine` to update each amount with the scalar of the same name in `resources`. `counts` selects the
+    /// resources to use. It must select all unreserved resources, because the fast path for those never calls it.
     #[inline]
     fn combine(
         &mut self,

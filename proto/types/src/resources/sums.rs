@@ -27,8 +27,8 @@ pub(super) fn place(name: &ResourceName) -> Option<usize> {
 impl Sums {
     pub(super) const EMPTY: Self = Self { amounts: [Scalar::ZERO; 4], ranges: 0 };
 
-    /// Computes the sums. Returns `None` as soon as it meets a reserved or custom resource. Only such resources make a
-    /// list long, so a long list takes no more time than a short list.
+    /// Computes the sums, or returns `None` at the first reserved or custom resource. This is fast even for a long
+    /// list, because a list is only long if it has such resources.
     pub(super) fn of(resources: &[Resource]) -> Option<Self> {
         let mut sums = Self::EMPTY;
         for Resource { kind, value } in resources {

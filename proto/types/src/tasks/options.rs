@@ -41,8 +41,7 @@ pub struct TaskOptions {
     /// The GPUs that the task must get. If the task requests more GPUs than are listed, the agent chooses the rest.
     pub pinned_gpus: Vec<GpuDevice>,
     /// If this is set, the agent takes the task's GPUs from the end of its list of free GPUs, instead of from the
-    /// start. The agent only assigns a GPU that is listed here if no other GPU is free, and then prefers the earlier
-    /// entries.
+    /// start. It takes the GPUs that are listed here last of all, in the listed order.
     pub avoided_gpus: Option<Vec<GpuDevice>>,
     /// The built-in executor stops the task when the executor has been disconnected from its agent for this long.
     pub stop_without_agent: Option<Duration>,
@@ -53,8 +52,8 @@ pub struct TaskOptions {
     /// For each of the task's volumes, the owner that the agent stores next to the volume's data. The master sets this
     /// field.
     pub volume_owners: BTreeMap<VolumeId, Principal>,
-    /// For each of the task's volumes, the named framework that the agent stores next to the volume's data. The master
-    /// sets this field.
+    /// For each of the task's volumes, the named framework that made the volume's reservation. The master sets this
+    /// field, and the agent stores it next to the volume's data.
     pub volume_frameworks: BTreeMap<VolumeId, FrameworkId>,
     /// A note from the scheduler that the agent stores beside the data of the task's volumes.
     pub volume_note: Option<String>,
@@ -85,8 +84,8 @@ pub struct JobDetails {
     pub qos: Option<String>,
 }
 
-/// The kind of shell line with which the batch framework starts a job. If the agent's launcher knows the kind, the
-/// launcher forks and does the line's work itself, without starting a shell.
+/// The kind of shell line with which the batch framework starts a job. For these kinds, the agent's launcher can do the
+/// line's work itself, and need not start a shell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JobStart {
     /// The line executes the supervisor of a job that follows Slurm's conventions.

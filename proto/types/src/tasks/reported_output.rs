@@ -2,8 +2,8 @@
 
 use crate::{TaskInfo, TaskStatus};
 
-/// The key of a detail in the history event that stores a task's last lines of output. The detail says how many of
-/// these lines come from stdout. The remaining lines come from stderr.
+/// A history event stores a task's last lines of output, first from stdout and then from stderr. The event's detail
+/// with this key says how many of the lines come from stdout.
 pub const STDOUT_LINES: &str = "stdout_lines";
 
 /// The label that earlier releases used for [`TaskInfo::reports_output`].
@@ -14,8 +14,8 @@ pub const REPORT_OUTPUT: &str = "proffer.report_output";
 /// never sent, because masters of release 0.2 would show it in lists.
 const OUTPUT: &str = "";
 
-/// Separates stdout from stderr in the label [`OUTPUT`]. The label stores each byte of output as the character with the
-/// same number, from 0 to 255, so this separator cannot occur in the output.
+/// Separates stdout from stderr in the label [`OUTPUT`]. The label stores each byte of output as a character from 0 to
+/// 255, so this character cannot occur in the output.
 const SEPARATOR: char = '\u{100}';
 
 /// The label [`OUTPUT`] ends with this character if [`TaskOutput::has_files`] is set.

@@ -10,8 +10,8 @@ use std::time::Duration;
 /// The label that earlier releases used for [`TaskInfo::successor_of`].
 pub const SUCCESSOR_OF: &str = "proffer.successor_of";
 
-/// How long a successor may wait on its agent before the agent drops it. So a task and its successors can keep
-/// resources from other frameworks for at most this time plus the run time of one task.
+/// How long a successor may wait on its agent before the agent drops it. Other frameworks therefore wait for the
+/// resources for at most this time, plus the run time of one task.
 pub const WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl TaskInfo {

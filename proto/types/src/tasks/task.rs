@@ -259,8 +259,8 @@ pub struct Directory {
 pub enum DirectorySource {
     /// A directory on the agent, given by its absolute path.
     Host(String),
-    /// A directory that is shared by all tasks of the framework that name this id on the same agent. The agent removes
-    /// the directory together with the last sandbox of these tasks.
+    /// A directory that the framework's tasks on one agent share if they name the same id. The agent removes the
+    /// directory when it removes the last sandbox of these tasks.
     Shared(DirectoryId),
     /// A persistent volume among the resources of the task, or of another task of its group.
     Volume(VolumeId),

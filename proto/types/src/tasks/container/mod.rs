@@ -39,8 +39,8 @@ pub struct Docker {
     /// The credentials for image registries, in the form of Docker's `config.json`. If this is `None`, the agent uses
     /// the credentials in the sandbox. If the sandbox has none either, the agent uses its own credentials.
     pub credentials: Option<String>,
-    /// The mount sources that must already exist on the agent. If the source of any other mount is an absolute path
-    /// that does not exist, the source is created as a directory.
+    /// The mount sources that must already exist on the agent. Other sources with an absolute path are created as
+    /// directories if they are missing.
     pub required_sources: Vec<String>,
 }
 
