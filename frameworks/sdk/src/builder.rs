@@ -219,9 +219,9 @@ impl Builder {
         self
     }
 
-    /// Keeps resources that your other schedulers have reserved out of this framework's offers. Use this if the
-    /// scheduler launches tasks on whatever it is offered. The framework still gets offers of resources that operators
-    /// have reserved.
+    /// Asks the master not to offer this framework the resources that schedulers have reserved. Use this if the
+    /// scheduler launches tasks on whatever it is offered. The framework is still offered the reservations of
+    /// operators.
     #[must_use]
     pub fn skip_reservations(mut self) -> Self {
         self.skips_reservations = true;

@@ -81,8 +81,8 @@ impl Context<'_> {
         self.decline_for([offer.id.clone()], REFUSE_DEFAULT);
     }
 
-    /// Declines offers like [`Context::decline`], but the master withholds the resources for the time `refuse` instead
-    /// of five seconds.
+    /// Declines offers. For the time `refuse`, the master only offers such an agent to the framework again if the agent
+    /// has more free resources than the declined offer had.
     pub fn decline_for(&mut self, offers: impl IntoIterator<Item = OfferId>, refuse: Duration) {
         self.calls.push(UserCall::Decline { offers: offers.into_iter().collect(), filters: Filters { refuse } });
     }
@@ -152,8 +152,8 @@ impl Context<'_> {
 
     /// Requests the status of these tasks. An empty list means all tasks. The answers arrive as updates.
     ///
-    /// Name the agent of each task in its query. Otherwise, the master cannot answer for a task that was never launched
-    /// as long as any agent of the cluster is missing.
+    /// Name the agent of each task in its query. Otherwise, a task that the master does not know could be on any
+    /// missing agent, so the master cannot answer while an agent is missing.
     pub fn reconcile(&mut self, queries: impl IntoIterator<Item = Query>) {
         self.calls.push(UserCall::Reconcile(queries.into_iter().collect()));
     }

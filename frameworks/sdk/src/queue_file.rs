@@ -58,8 +58,8 @@ pub(crate) fn launch_id(task: &TaskId, launches: u32) -> Option<TaskId> {
     if launches == 1 { Some(task.clone()) } else { TaskId::new(format!("{task}.launch-{launches}")).ok() }
 }
 
-/// Locks the file against other processes. Without the lock, a second scheduler would take over from the first
-/// scheduler, and would then fail, because it has not read the last records that the first scheduler wrote.
+/// Locks the file against other processes. Without the lock, a second scheduler could read the file while the first one
+/// still writes to it. The second scheduler would take over, and then fail because it lacks the last records.
 fn lock(file: &File, path: &Path) -> io::Result<()> {
     let whole =
         libc::flock { l_type: libc::F_WRLCK as _, l_whence: libc::SEEK_SET as _, l_start: 0, l_len: 0, l_pid: 0 };

@@ -73,8 +73,8 @@ async fn run_in<E: Executor>(environment: Environment, executor: &mut E) -> Resu
     }
 }
 
-/// Whether the executor must give up after an error with this code. `FailedPrecondition` is such a code, because it
-/// means that the agent has replaced or forgotten this executor process.
+/// Whether the executor must give up after an error with this code. The agent sends `FailedPrecondition` if it has
+/// replaced or forgotten this executor process.
 const fn is_final(code: Code) -> bool {
     matches!(
         code,

@@ -50,7 +50,8 @@ impl TaskEnd {
         self
     }
 
-    /// Sets the task's standard error, like [`TaskEnd::stdout`].
+    /// Sets the task's standard error. The scheduler gets the output if the task was built with
+    /// [`crate::TaskBuilder::report_output`].
     #[must_use]
     pub fn stderr(mut self, bytes: impl Into<Vec<u8>>) -> Self {
         self.output.stderr = bytes.into();

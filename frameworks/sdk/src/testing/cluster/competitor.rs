@@ -126,8 +126,8 @@ impl Competitor {
         task.name = format!("{NAME}-{}", self.launched);
         task.id = TaskId::new(task.name.as_str()).expect("the id is valid");
         task.resources = resources;
-        // Vary the durations. If the tasks ended together, they would free enough resources for a large task of the
-        // tested scheduler, even if that scheduler had sent no demand for the task.
+        // Vary the durations, so that the tasks do not end together. That would make room for a large task of the
+        // tested scheduler, and hide that the scheduler has sent no demand for it.
         let permille = self.launched.wrapping_mul(309) % 500;
         let duration = self.duration - self.duration / 1000 * permille;
         task.labels.insert(DURATION_LABEL.to_owned(), duration.as_millis().to_string());

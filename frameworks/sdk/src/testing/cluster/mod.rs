@@ -30,9 +30,8 @@ use proto_types::{
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use time::Wait;
 
-/// Limits the allocation rounds that lead to no launch. After this many such rounds per agent, the master only
-/// allocates again when the simulated time moves. Otherwise, a scheduler that declines without a filter would get the
-/// same offer forever.
+/// The master may run this many allocation rounds per agent without a launch. It then waits until the simulated time
+/// moves. Otherwise, a scheduler that declines without a filter would get the same offer forever.
 const IDLE_ROUNDS_PER_AGENT: usize = 8;
 
 /// A simulated cluster.
