@@ -12,9 +12,9 @@ use std::{
     time::Duration,
 };
 
-/// When the session itself rejects a scheduler's tasks, it returns the offers without a filter. After this many
-/// rejections in a row, it sets a filter. Otherwise, a scheduler that repeats a mistake would be offered the same agent
-/// in an endless loop.
+/// If the session itself rejects a launch, it declines the offers, and the master may offer them again at once. After
+/// this many rejections in a row, the session asks the master to wait. Otherwise, a scheduler that repeats a mistake
+/// would be offered the same agent in an endless loop.
 const REJECTED_ACCEPTANCES_MAX: u32 = 16;
 
 /// A filter of zero seconds, which lets the master offer the resources again at once.
@@ -171,9 +171,8 @@ impl Session {
         }
     }
 
-    /// Handles an Accept that the master refused as a whole. Older masters refuse the whole call if they cannot read a
-    /// single task. The session then sends the other tasks again, because these tasks may be unrelated to the bad task,
-    /// and only share the call because the session merged several Accepts.
+    /// Handles an Accept that the master refused as a whole. Older masters do that if they cannot read one of the
+    /// tasks. The session merges unrelated Accepts into one call, so it sends the other tasks again.
     pub(crate) fn on_accept_refused(&mut self, mut accept: Accept, refusal: &Refusal) {
         let (kind, field) = match refusal {
             Refusal::Unauthorized(_) => (RejectionKind::Unauthorized, String::new()),

@@ -295,9 +295,8 @@ impl Calls {
 }
 
 impl Session {
-    /// The next time at which the session must wake up to send a call. Calls that wait for a connection or for an
-    /// answer are ignored here. A tick could not send such a call, so counting it would make the shell tick in a busy
-    /// loop.
+    /// When the session must next wake up to send a call. Calls that wait for a connection or for an answer do not
+    /// count. A tick could not send them, so the shell would tick in a busy loop.
     pub(crate) fn calls_deadline(&self) -> Option<Monotonic> {
         if !self.link.is_open() {
             return None;

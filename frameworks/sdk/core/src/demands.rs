@@ -33,9 +33,9 @@ impl Session {
         let has_other_periods = demands.iter().filter(is_period).ne(latest.demands.iter().filter(is_period));
         latest.demands = demands;
         self.schedule_demands();
-        // Two kinds of change are sent without the usual delay. The first is a new task in a demand's `replaces`: the
-        // master must know of it before the kill of that task arrives. The second is a changed `period`: the scheduler
-        // takes the answer to any later request as proof that the master knows the new period.
+        // Two changes skip the usual delay. If `replaces` has a new task, the master must know that before the task's
+        // kill arrives. If a `period` has changed, the master must know that before any later request, because the
+        // scheduler takes the answer to such a request as confirmation of the period.
         if (replaces_more || has_other_periods)
             && let Some(call) = self.take_demands()
         {

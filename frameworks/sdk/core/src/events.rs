@@ -30,8 +30,8 @@ impl Session {
                 self.on_subscribed(session, number, resumed);
             }
             Event::Standby { framework, heartbeat_interval } if !self.link.is_open() => {
-                // Remember the framework's id. If the master is restored from a backup that lacks the framework's name,
-                // this scheduler can still find the framework's tasks by the id.
+                // Remember the framework's id. A master that is restored from a backup may not know the framework's
+                // name, and this scheduler can then still find its tasks by the id.
                 self.config.framework.id = Some(framework.clone());
                 if self.link.stand_by(stream, heartbeat_interval, self.now) {
                     self.deliver(SchedulerEvent::Standby(framework));

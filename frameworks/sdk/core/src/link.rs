@@ -27,8 +27,8 @@ const REPORT_DELAY: Duration = Duration::from_secs(2);
 /// While there is no subscription, the session tells the scheduler at this interval that it is still disconnected.
 const REPORT_INTERVAL: Duration = Duration::from_secs(15);
 
-/// If the master replaces the scheduler's stream by another stream this many times in a row, the session assumes that
-/// another scheduler has taken over. The session has to guess, because older masters do not report a takeover.
+/// Older masters do not report that another scheduler has taken over. They only replace the stream. So the session
+/// assumes a takeover if its stream is replaced this many times in a row.
 const REPLACEMENTS_MAX: u32 = 3;
 
 /// How many redirects to another master the session follows in a row before it pauses. The limit is needed because

@@ -30,8 +30,8 @@ pub enum Strategy {
 #[error("must be spread, binpack or random, but is '{}'", .0.escape_debug())]
 pub struct UnknownStrategy(String);
 
-/// What a strategy knows about an agent. To judge how full the agent is, a strategy compares the free fraction of the
-/// CPUs with the free fraction of the memory, and uses the smaller one.
+/// What a strategy knows about an agent. The scarcer of CPUs and memory decides how full the agent is: a strategy uses
+/// the smaller of the two free fractions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Candidate {
     tasks: u64,
@@ -155,9 +155,9 @@ impl Ranking {
             self.reached = reached;
             self.remove(number);
         }
-        // With `Random`, a score is the virtual time of the candidate's next turn, which comes after an exponentially
-        // distributed interval. That distribution is memoryless, so every choice is uniform, even though the other
-        // candidates keep their old scores.
+        // With `Random`, each candidate waits a random time for its next turn, and its score is the end of that wait.
+        // The waits are exponentially distributed, so time already waited gives no advantage. Every candidate is
+        // therefore equally likely to be next, and the other candidates can keep their scores.
         let score = self.strategy.score(candidate, || self.reached.saturating_add(self.generator.interval()));
         self.scores.insert(number, score);
         self.order.insert((score, number));

@@ -204,8 +204,8 @@ impl Session {
         };
         self.note_answer(&status.task);
         if status.state == TaskState::Unreachable {
-            // The session must poll an unreachable task. If the master has no record of the task and the agent
-            // reconnects without the task, the master sends no update.
+            // Ask about an unreachable task again later. The master may have no record of the task, and would then send
+            // no update if the agent returns without the task.
             self.queries.ask(status.task.clone(), status.agent.clone(), self.now + UNREACHABLE_RETRY, false);
         }
         let Some(task) = self.tasks.get(&status.task) else { return self.deliver_answer(status) };

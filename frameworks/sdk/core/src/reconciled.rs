@@ -20,9 +20,9 @@ enum TaskList {
     #[default]
     Complete,
     Asked,
-    /// The list may lack tasks, because the master was still waiting for agents to reconnect. `poll` holds the time of
-    /// the next query, and the last task in the list so far. Asking only for the page after that task is cheap, and the
-    /// answer shows whether the master is still waiting.
+    /// The list may lack tasks, because the master was still waiting for agents to reconnect. The session polls until
+    /// that wait is over. `poll` holds the time of the next query, and the last task in the list so far. The query asks
+    /// only for the page after that task, which is cheap.
     Incomplete {
         poll: Option<(Monotonic, Option<TaskId>)>,
     },

@@ -21,8 +21,8 @@ impl Session {
             }
             CallEnd::Refused(Refusal::StaleSession(id)) => {
                 self.retry(call, "the session was replaced");
-                // A Teardown may overtake calls that are not ordered, and the master then refuses these calls as stale.
-                // So while a Teardown is in flight, only the answer to the Teardown decides how the session ends.
+                // A Teardown may overtake other calls, which the master then refuses as stale. Ignore such a refusal
+                // while the Teardown is in flight, because the answer to the Teardown decides how the session ends.
                 if is_current && !self.calls.is_tearing_down() {
                     self.on_subscription_refused(Refusal::StaleSession(id));
                 }
@@ -109,8 +109,8 @@ impl Session {
         }
     }
 
-    /// Handles the reply to a Kill. The reply lists those tasks of the Kill that the master does not know. If the list
-    /// was cut short, the session reconciles the tasks of the Kill that are not listed.
+    /// Handles the reply to a Kill, which lists the killed tasks that the master does not know. If `more` is true, that
+    /// list is incomplete, so the session reconciles all other killed tasks.
     fn on_unknown_tasks(&mut self, mut killed: Vec<TaskId>, answers: Vec<Answer>, more: bool) {
         let answered: BTreeSet<&TaskId> = answers.iter().map(Answer::task).collect();
         killed.retain(|task| !answered.contains(task));

@@ -51,8 +51,8 @@ pub(crate) enum Admission {
     /// The scheduler has already handled the update, but the acknowledgement was lost. The session sends the
     /// acknowledgement again, up to this sequence number.
     Acknowledge(u64),
-    /// The scheduler does not get this update, because an earlier status has already told the scheduler that the task
-    /// has ended. The session acknowledges this update once the scheduler has handled that earlier status.
+    /// An earlier status has already told the scheduler that the task has ended, so the scheduler does not get this
+    /// update. The session acknowledges the update once the scheduler has handled the earlier status.
     AfterEnd,
     /// The update is a duplicate that the session ignores. The scheduler has already received the update, but has not
     /// finished handling it, so it cannot be acknowledged yet.
@@ -218,9 +218,9 @@ impl Tasks {
                 return Admission::Drop;
             }
             task.delivered[index] = status.sequence;
-            // A reconciliation answer may report a task's end before the terminal update arrives. A scheduler that
-            // acknowledges updates itself still gets the terminal update. It may not have stored the task's end yet,
-            // and the agent forgets the task as soon as the update is acknowledged.
+            // A reconciliation answer may report a task's end before the terminal update arrives. If the scheduler
+            // acknowledges updates itself, deliver the terminal update anyway. The acknowledgement makes the agent
+            // forget the task, so it must wait until the scheduler has stored the task's end.
             let repeats_end = matches!(task.phase, Phase::Reported { state, .. } if state == status.state);
             if task.has_ended() && !(is_explicit && repeats_end) {
                 return Admission::AfterEnd;

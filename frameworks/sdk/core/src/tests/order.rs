@@ -7,7 +7,7 @@ use super::*;
 use crate::{Question, Ticket};
 use proto_types::{ReservationInfo, control::TaskControl, demand::Demand, scheduling::Subject};
 
-/// Three calls are enough for a merge to overtake the call in the middle.
+/// Three calls are enough to find a wrong merge: the third call joins the first, and so overtakes the second.
 const LENGTH: usize = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,7 +80,8 @@ impl Method {
             Self::Accept => accept(name, &[name]),
             Self::Decline => UserCall::Decline { offers: vec![name.parse().unwrap()], filters: Filters::default() },
             Self::SetDemands => {
-                // Only a demand that replaces a task is ordered. The session delays other changes on purpose.
+                // Let the demand replace a task. The session delays other changes of demands, so they have no fixed
+                // order.
                 let mut demand = Demand::new("work", &"cpus:1".parse().unwrap(), 1);
                 demand.replaces = [id(name)].into();
                 UserCall::SetDemands(vec![demand])
@@ -126,7 +127,7 @@ fn name(position: usize) -> String {
     format!("call-{position}")
 }
 
-/// The positions of the scheduler's calls that this call to the master contains.
+/// Returns the positions of the scheduler's calls that the session has merged into this call.
 fn positions(call: &Call) -> Vec<usize> {
     let text = format!("{call:?}");
     (0..LENGTH).filter(|position| text.contains(&name(*position))).collect()

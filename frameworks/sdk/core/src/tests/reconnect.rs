@@ -325,7 +325,7 @@ fn a_redirect_to_the_leader_is_not_reported() {
     assert_eq!(disconnection_reasons(&mut world), ["the master does not lead and knows of no leader"]);
 }
 
-/// Older masters mistake two schedulers of the same incarnation for one scheduler that keeps reconnecting.
+/// Older masters do not report a takeover by a scheduler with the same incarnation. They only replace the stream.
 #[test]
 fn a_scheduler_stops_if_its_stream_is_replaced_repeatedly() {
     let mut world = World::subscribed();
