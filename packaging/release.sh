@@ -2,13 +2,15 @@
 # Runs every check of a release, and builds its files into target/packages. It needs root on Debian 12 for x86-64,
 # with rustup and micromamba.
 #
-#   packaging/release.sh            all steps, which take many hours
-#   packaging/release.sh STEP...    only these, for example those that have failed
+#   packaging/release.sh            all steps that have not passed at this commit. Together they take many hours
+#   packaging/release.sh STEP...    only these, even if they have passed
 #   packaging/release.sh --list     the steps in their order
 #
-# Each step writes its output to target/release-checks/STEP.log. The run continues after a failure.
+# The run goes on after a failed step. After a failure or an interruption, run it again to continue.
+# target/release-checks has each step's output in STEP.log, and the commit at which it has passed in STEP.passed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source packaging/steps.sh
 
 steps=(
     lint tests packages oldest_python mixed_versions upgrade docker_engines soak sequences operations long_run systemd
@@ -76,20 +78,8 @@ for step; do
     declare -F "step_$step" >/dev/null || { say "unknown step $step; see packaging/release.sh --list" && exit 2; }
 done
 [ -z "$(git status --porcelain)" ] || { say "the checkout has changes, so others could not check the result; commit them" && exit 2; }
-[ $# -gt 0 ] || set -- "${steps[@]}"
 
 tests/install.sh --release
-mkdir -p "$logs"
-failed=()
-for step; do
-    start=$SECONDS
-    # In a condition, a shell would go on after a failed command of the step.
-    set +e
-    (set -e; "step_$step") >"$logs/$step.log" 2>&1
-    status=$?
-    set -e
-    [ $status = 0 ] || failed+=("$step")
-    say "$step ended with $status after $((SECONDS - start)) s"
-done
-[ ${#failed[@]} = 0 ] || { say "FAILED: ${failed[*]}. The logs are in $logs" && exit 1; }
-say "commit $commit has passed: $*"
+# Another build may have replaced the packages since their step.
+packaged &>/dev/null || rm -f "$logs/packages.passed"
+run_steps "$@"
