@@ -17,7 +17,7 @@ for name in login laptop; do
 done
 
 site on control1 'cat /var/lib/proffer/master/security/administrator.token' | site on login "proffer login $master"
-site on login "set -e; $(sed -n '/^## Login nodes/,/^```$/p' docs/jobs/administration.md | sed '1,/^```sh/d; $d')"
+site on login "set -e; $(sed -n '/^## Start the service/,/^```$/p' docs/jobs/login-node.md | sed '1,/^```sh/d; $d')"
 site on login 'proffer slurm link /usr/local/bin' >/dev/null
 # The login node stands for the NFS server of /home. Without this entry, sbatch would warn of a local disk.
 site on login "mkdir /var/lib/nfs && echo '/home *(rw)' >/var/lib/nfs/etab"
