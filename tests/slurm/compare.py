@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 HERE = Path(__file__).parent
-MANUAL = HERE.parent.parent / "docs/jobs/from-slurm.md"
+MANUAL = HERE.parent.parent / "docs/reference/jobs/from-slurm.md"
 
 FEATURES = {"n1": ["big"], "n2": ["big", "fast"], "n3": []}
 
@@ -218,7 +218,7 @@ def main(proffer: str, starter: str) -> int:
         chosen = [line for line in lines if has_gpus or "gpu" not in line]
         wrong = compare(chosen, [slurm, start_proffer(servers, home / "proffer", proffer, has_gpus)])
     print(f"Compared {len(chosen)} lines, and skipped {len(lines) - len(chosen)} that need a Slurm with GPUs.")
-    print(f"{wrong} differences do not agree with docs/jobs/from-slurm.md.")
+    print(f"{wrong} differences do not agree with docs/reference/jobs/from-slurm.md.")
     return 1 if wrong else 0
 
 

@@ -206,7 +206,7 @@ def main(proffer: str) -> int:
             results = threads.map(play, sites, [state] * 2, [lines] * 2)
             for line, of_slurm, of_proffer in zip(lines, *results, strict=True):
                 wrong += judge(line, of_slurm, of_proffer, manual)
-    print(f"Compared the failures. {wrong} differences do not agree with docs/jobs/from-slurm.md.")
+    print(f"Compared the failures. {wrong} differences do not agree with docs/reference/jobs/from-slurm.md.")
     return 1 if wrong else 0
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs commands.txt, policy/scenarios and failures.txt on Proffer and on a real Slurm, and prints the differences. Fails
-# if docs/jobs/from-slurm.md lacks one. Then it tests pilots on that Slurm.
+# if docs/reference/jobs/from-slurm.md lacks one. Then it tests pilots on that Slurm.
 #
 #   tests/slurm/run.sh PATH-TO-PROFFER [STARTER]
 #

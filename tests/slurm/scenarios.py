@@ -57,7 +57,7 @@ def main(proffer: str, *names: str) -> int:
         if applied.returncode:
             sys.exit(applied.stderr)
         wrong = sum(judge(scenario, *threads.map(play, clusters, [scenario] * 2)) for scenario in scenarios)
-    print(f"Ran {len(scenarios)} scenarios. {wrong} differences do not agree with docs/jobs/from-slurm.md.")
+    print(f"Ran {len(scenarios)} scenarios. {wrong} differences do not agree with docs/reference/jobs/from-slurm.md.")
     return 1 if wrong else 0
 
 

@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn the_manuals_example_is_valid_and_is_shown_as_it_is_read() {
-        let manual = include_str!("../../../../docs/jobs/policy.md");
+        let manual = include_str!("../../../../docs/reference/jobs/policy.md");
         let mut examples = manual.split("```toml\n").skip(1).filter_map(|rest| rest.split("```").next());
         assert_eq!(parse(examples.next().unwrap()).unwrap().partitions.len(), 1);
         let text: String = examples.collect();

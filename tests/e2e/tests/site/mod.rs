@@ -155,7 +155,7 @@ async fn examples_that_need_an_operator_work() -> Result<()> {
     let site = with_operator().await?;
     let control = site.shell("root", "control1");
     control.run("systemd-run python3 -u -m smtpd --nosetuid --class DebuggingServer localhost:25").await?;
-    let setting = site.shell("ann", "login").run("grep ^mail-server /usr/src/docs/jobs/administration.md").await?;
+    let setting = site.shell("ann", "login").run("grep ^mail-server /usr/src/docs/reference/jobs/mail.md").await?;
     control.run(&format!("echo '{setting}' >>/etc/proffer/batch.toml && systemctl restart proffer-control")).await?;
     eventually(async || site.shell("ann", "login").run("proffer status && proffer job list").await).await?;
 
