@@ -14,7 +14,7 @@ use axum::{
     http::StatusCode,
 };
 use batch_api::{ANONYMOUS, Changed, JobDetail, JobId, JobSummary, Outcome, Spec, Submitted, spec::Array};
-use batch_core::{Answer, Command, Job, View};
+use batch_core::{Answer, Caller, Command, Job, View};
 use framework_durable::now;
 use history::ArchiveFilter;
 use proffer_framework::Subject;
@@ -210,7 +210,7 @@ pub(crate) async fn show(
     let is_brief = brief && view.jobs.get(&id).is_some_and(|job| !job.is_over());
     let mut detail = if is_brief { view.brief(&caller, id, now())? } else { view.detail(&caller, id, now())? };
     if let Some(why) = detail.job.why.as_mut().filter(|_| !is_brief) {
-        *why = why_with_numbers(&term, &view, &audited, id, why).await;
+        *why = why_with_numbers(&term, &view, &caller, &audited, id, why).await;
     }
     if !is_brief {
         explain_unreachable(&term, &view, std::slice::from_mut(&mut detail.job)).await;
@@ -218,9 +218,30 @@ pub(crate) async fn show(
     Ok(Json(detail))
 }
 
-/// Why a job waits, followed by the master's numbers if it waits for room.
-pub(super) async fn why_with_numbers(term: &Term, view: &View, user: &Identity, id: JobId, why: &str) -> String {
+/// Names the other job for which resources are kept, with its number only if the caller may see it.
+pub(super) fn job_ahead(view: &View, caller: &Caller, job: &Job) -> Option<String> {
+    let first = view.jobs.get(&view.reservation_holder(job, now())?)?;
+    Some(if caller.sees(view, first) { format!("job {}", first.id) } else { "another job".to_owned() })
+}
+
+/// Why a job waits. If it waits for resources, the job ahead of it or the master's numbers follow.
+pub(super) async fn why_with_numbers(
+    term: &Term,
+    view: &View,
+    caller: &Caller,
+    user: &Identity,
+    id: JobId,
+    why: &str,
+) -> String {
     let Some(numbers) = explain(term, view, id).await else { return why.to_owned() };
+    // The master does not know the order of the queue.
+    if numbers.code != IMPOSSIBLE
+        && let Some(first) = view.jobs.get(&id).and_then(|job| job_ahead(view, caller, job))
+    {
+        return format!(
+            "{why}: resources are kept for {first}; this job can only use them if its time limit ends before that job starts"
+        );
+    }
     let demand = if numbers.code == IMPOSSIBLE { None } else { explain_demand(term, view, user, id).await };
     let is_gang = view.jobs.get(&id).is_some_and(|job| job.spec.is_gang());
     // For a single task, the queue's own reason covers the room that other jobs hold.

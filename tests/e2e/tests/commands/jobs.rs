@@ -234,3 +234,14 @@ fn the_death_of_the_framework_loses_no_job_and_runs_none_twice() {
     assert_eq!((counts.len(), counts.values().copied().max()), (60, Some(1)), "{counts:?}");
     cluster.down();
 }
+
+#[harness::test]
+fn a_job_that_backfill_holds_back_names_the_job_ahead() {
+    let cluster = LocalCluster::up(2);
+    let first = submit(&cluster, &["--exclusive", "--time", "1h", "--", "sleep", "600"]);
+    block_until("it runs", || cluster.json(&["job", "show", &first, "--json"])["state"] == "RUNNING");
+    let wide = submit(&cluster, &["--exclusive", "--nodes", "2", "--time", "1h", "--", "true"]);
+    let later = submit(&cluster, &["--exclusive", "--time", "2h", "--", "true"]);
+    let why = || cluster.json(&["job", "show", &later, "--json"])["why"].to_string();
+    block_until("the reason names the job ahead", || why().contains(&format!("resources are kept for job {wide};")));
+}

@@ -69,12 +69,7 @@ async fn top(context: &PageContext, job: &Job) -> Page {
         return page.section(context.problem_section(std::slice::from_ref(problem)));
     }
     let retries = context.view.show(job, now()).restarts().map(|how| format!("It has failed {how}"));
-    let behind = context.reservation_holder(job).map(|first| {
-        format!(
-            "Room is reserved for {first}. This job can only use that room if its time limit ends before {first} starts"
-        )
-    });
-    match why_unreachable.into_iter().chain(why(context, job).await).chain(behind).chain(retries).collect::<Vec<_>>() {
+    match why_unreachable.into_iter().chain(why(context, job).await).chain(retries).collect::<Vec<_>>() {
         sentences if sentences.is_empty() => page,
         sentences => page.section(Section::new("Why", Body::sentences(sentences))),
     }
@@ -91,7 +86,14 @@ async fn why(context: &PageContext, job: &Job) -> Option<String> {
         return Some(format!("It can never start. {reason}"));
     }
     let why = context.view.why(job.id, now())?;
-    let numbers = Box::pin(why_with_numbers(&context.term, &context.view, &context.request.caller, job.id, &why));
+    let numbers = Box::pin(why_with_numbers(
+        &context.term,
+        &context.view,
+        &context.caller,
+        &context.request.caller,
+        job.id,
+        &why,
+    ));
     Some(timeout(MASTER_TIMEOUT, numbers).await.unwrap_or(why))
 }
 

@@ -131,12 +131,6 @@ impl PageContext {
         self.caller.sees(&self.view, job)
     }
 
-    /// Names the other job for which room is reserved, with its number only if the viewer may see it.
-    fn reservation_holder(&self, job: &Job) -> Option<String> {
-        let first = self.view.jobs.get(&self.view.reservation_holder(job, now())?)?;
-        Some(if self.sees(first) { format!("job {}", first.id) } else { "another job".to_owned() })
-    }
-
     /// The problems that the viewer may see. All jobs of a problem have one owner, and one without jobs is about everybody.
     fn problems(&self) -> Vec<Problem> {
         let is_seen = |problem: &&Problem| match problem.subjects.first() {

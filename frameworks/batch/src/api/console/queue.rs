@@ -1,6 +1,6 @@
 //! The lists of jobs: the queue, arrays, and jobs that have ended.
 
-use super::{super::Failure, PageContext, TABS, cells, problem_of};
+use super::{super::Failure, super::jobs::job_ahead, PageContext, TABS, cells, problem_of};
 use axum::response::Response;
 use batch_core::Job;
 use framework_durable::now;
@@ -116,7 +116,8 @@ fn queue_row(context: &PageContext, job: &Job, used: Option<&v1::Usage>, problem
         true => (Cell::cpus(used, job.requested.cpus_milli), Cell::memory(used, job.requested.memory_bytes)),
         false => (Cell::none(), Cell::none()),
     };
-    let behind = context.reservation_holder(job).map(|first| format!("; room is reserved for {first}"));
+    let behind =
+        job_ahead(&context.view, &context.caller, job).map(|first| format!("; resources are kept for {first}"));
     let waits = || Some(context.view.why(job.id, now)? + &behind.unwrap_or_default());
     let why = why_unreachable.or(problem.map(|problem| problem.reason.clone())).or_else(waits);
     let time = Cell::number(cells::between(since_ms, now.wall.0));
