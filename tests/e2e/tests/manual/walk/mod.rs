@@ -112,7 +112,8 @@ async fn every_page_can_be_followed_on_separate_machines() -> Result<()> {
     let mut failures = Vec::new();
     for (path, steps) in pages_with_commands()? {
         // Slurm's commands need the shared home.
-        let machine = Workstation::start(if path.starts_with("docs/jobs") { "login" } else { "laptop" }).await?;
+        let is_about_jobs = path.starts_with("docs/jobs") || path.starts_with("docs/reference/jobs");
+        let machine = Workstation::start(if is_about_jobs { "login" } else { "laptop" }).await?;
         println!("{}", path.display());
         failures.extend(follow(&steps, &machine).await.err().map(|error| format!("{}: {error:#}", path.display())));
     }
