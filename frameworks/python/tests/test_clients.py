@@ -224,7 +224,7 @@ def test_agents_and_roles_are_changed(operator, cluster):
 
 
 def test_the_manuals_examples_run(cluster):
-    page = (Path(__file__).parents[3] / "docs/run/python.md").read_text().split("\n## Jobs\n")[1]
+    page = (Path(__file__).parents[3] / "docs/reference/run/python.md").read_text().split("\n## Jobs\n")[1]
     program = "\n".join(re.findall(r"^```python\n(import .*?)^```", page, re.M | re.S))
     output = subprocess.check_output([sys.executable, "-c", program], env=cluster.environment, text=True)
     assert output.startswith("COMPLETED\nelement 2\n")

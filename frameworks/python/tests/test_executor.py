@@ -237,8 +237,8 @@ def test_tasks_get_their_sandbox_and_a_volume_that_outlives_them(start_cluster):
 
 
 def test_the_example_of_the_manual(secured_cluster, tmp_path, evidence):
-    page = (Path(__file__).parents[3] / "docs/frameworks/python.md").read_text("utf-8")
-    source = page.split("## Custom executors")[1].split("```python")[1].split("```")[0]
+    page = (Path(__file__).parents[3] / "docs/reference/frameworks/executors.md").read_text("utf-8")
+    source = page.split("## An executor in Python")[1].split("```python")[1].split("```")[0]
     with subscribed(secured_cluster, "async") as client:
         (tmp_path / "timer.py").write_text(source)
         # The tests' own wheels stand in for the index.

@@ -8,7 +8,7 @@ from proffer import Directory, HealthCheck, Task, TaskState
 from proffer.v1 import types_pb2
 from test_executor import subscribed
 
-MANUAL = Path(__file__).parents[3] / "docs/frameworks/protocol.md"
+MANUAL = Path(__file__).parents[3] / "docs/reference/frameworks/executors.md"
 CHECK = HealthCheck(command="false", interval=0.1, grace_period=0, consecutive_failures=1)
 
 

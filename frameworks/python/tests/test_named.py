@@ -380,8 +380,8 @@ def test_another_thread_cannot_write_while_a_handler_runs(world):
 
 
 def test_the_manuals_example_counts_its_starts(open_cluster):
-    manual = (Path(__file__).parents[3] / "docs/frameworks/python.md").read_text()
-    example = re.search(r"### With a lasting name\n.*?```python\n(.*?)```", manual, re.DOTALL)[1]
+    manual = (Path(__file__).parents[3] / "docs/reference/frameworks/named.md").read_text()
+    example = re.search(r"## Stored state in Python\n.*?```python\n(.*?)```", manual, re.DOTALL)[1]
     command = [sys.executable, "-c", example]
     output = subprocess.check_output(command, env=open_cluster.environment, text=True, timeout=TIMEOUT)
     open_cluster.run("teardown", "starts")

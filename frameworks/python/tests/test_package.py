@@ -50,7 +50,7 @@ def test_the_first_examples_run_in_an_empty_environment(source, secured_cluster)
     run(sys.executable, "-m", "pip", "--python", python, "install", "--no-compile", source(directory), env=environment)
     (example,) = re.findall(r"^```python\n(.*?)^```", (ROOT / "README.md").read_text(), re.M | re.S)
     assert "hello FINISHED" in run(python, "-c", example, cwd=directory, env=environment)
-    pool = (ROOT / "docs/run/python.md").read_text().split("\n## Pool\n")[1]
+    pool = (ROOT / "docs/run/python.md").read_text().split("\n## Run a function\n")[1]
     (directory / "example.py").write_text(pool.split("```python\n")[1].split("```")[0])
     assert run(python, "example.py", cwd=directory, env=environment) == "1024\n9592\n"
 

@@ -15,7 +15,7 @@ from clusters import SHORT_SESSION
 from processes import free_port, until
 from proffer import Resources, Task, TaskState, errors
 
-MANUAL = Path(__file__).parents[3] / "docs/frameworks/python.md"
+MANUAL = Path(__file__).parents[3] / "docs"
 TIMEOUT = 60
 
 
@@ -60,15 +60,15 @@ def framework(cluster, framework_id):
 
 
 @pytest.mark.parametrize(
-    ("section", "outputs"),
+    ("page", "section", "outputs"),
     [
-        ("Frameworks in Python", ["hello FINISHED"]),
-        ("Many tasks", [r"(square-\d+ FINISHED .*\n){20}"]),
-        ("Threads and asyncio", ["1000", "FINISHED .*on agent"]),
+        ("frameworks/python.md", "Run one task", ["hello FINISHED"]),
+        ("reference/frameworks/task-queue.md", "Many tasks", [r"(square-\d+ FINISHED .*\n){20}"]),
+        ("reference/frameworks/python.md", "Threads and asyncio", ["1000", "FINISHED .*on agent"]),
     ],
 )
-def test_the_manuals_examples_run(secured_cluster, section, outputs):
-    text = MANUAL.read_text().split(f"# {section}\n")[1].split("\n## ")[0]
+def test_the_manuals_examples_run(secured_cluster, page, section, outputs):
+    text = (MANUAL / page).read_text().split(f"# {section}\n")[1].split("\n## ")[0]
     for example, output in zip(re.findall(r"```python\n(.*?)```", text, re.DOTALL), outputs, strict=True):
         command = [sys.executable, "-c", example]
         done = subprocess.run(command, env=secured_cluster.environment, capture_output=True, text=True, timeout=TIMEOUT)

@@ -43,15 +43,18 @@ def start(world, *tasks, **arguments):
     return world.start(Recorder(*tasks, **arguments))
 
 
-def examples(language):
-    return re.findall(f"```{language}\n(.*?)```", (REPOSITORY / "docs/frameworks/testing.md").read_text(), re.DOTALL)
+def examples(language, page="testing.md"):
+    return re.findall(f"```{language}\n(.*?)```", (REPOSITORY / "docs/frameworks" / page).read_text(), re.DOTALL)
 
 
-def test_the_manuals_python_examples_pass():
+def test_the_manuals_python_examples_pass(tmp_path, monkeypatch):
+    (scheduler,) = examples("python", "many-tasks.md")
+    (tmp_path / "render.py").write_text(scheduler)
+    monkeypatch.syspath_prepend(tmp_path)
     names = {}
     exec("\n".join(examples("python")), names)
     tests = [value for name, value in names.items() if name.startswith("test_")]
-    assert len(tests) == 2
+    assert len(tests) == 4
     for test in tests:
         with World() as world:
             test(world)

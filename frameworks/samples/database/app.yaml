@@ -1,4 +1,4 @@
-# Runs the sample's scheduler with a standby. docs/frameworks/stateful.md explains it.
+# Runs the sample's scheduler with a standby. docs/reference/frameworks/stateful.md explains it.
 id: /shop/cache-scheduler
 # The program is on a disk that the agents share. Without one, add `fetch` with its URL.
 cmd: PROFFER_MASTER=$PROFFER_TASK_MASTERS exec /home/shop/database "$NAME" shop "$IMAGE" "$REVISION"

@@ -1,6 +1,6 @@
 // This scheduler runs a shell command several times on a Proffer cluster, and then removes its framework.
 //
-// It follows docs/frameworks/protocol.md, which also says how to build it.
+// It follows docs/reference/frameworks/protocol.md, which also says how to build it.
 package main
 
 import (

@@ -15,7 +15,7 @@ use std::{
 };
 use tokio::process::Command;
 
-const MANUAL: &str = include_str!("../../../../docs/frameworks/protocol.md");
+const MANUAL: &str = include_str!("../../../../docs/reference/frameworks/protocol.md");
 
 /// The block of shell commands in the manual that contains this text.
 fn commands_with(text: &str) -> Result<&'static str> {

@@ -28,7 +28,7 @@ enum Method {
     DestroyVolume,
 }
 
-/// The calls within each list may overtake each other, as `docs/frameworks/protocol.md` says.
+/// The calls within each list may overtake each other, as `docs/reference/frameworks/protocol.md` says.
 const UNORDERED: [&[Method]; 5] = [
     &[Method::Accept, Method::Decline, Method::SetDemands],
     &[Method::Kill],

@@ -5,7 +5,8 @@ source "$(dirname "$0")/prelude.sh"
 ~/bin/hello | tail -n 1 | grep FINISHED
 
 ln -s ~/bin/go-sample .
-example frameworks/protocol.md my-scheduler | sed 's/(proffer user/(PROFFER_TOKEN_FILE=~\/operator.token proffer user/' >go.sh
+example reference/frameworks/protocol.md my-scheduler |
+    sed 's/(proffer user/(PROFFER_TOKEN_FILE=~\/operator.token proffer user/' >go.sh
 bash -e go.sh &>printed || { cat printed >&2 && false; }
 grep -c TASK_FINISHED printed | is 3
 

@@ -16,7 +16,7 @@ eventually 'grep DOCKER_HOST ../variables'
 # shellcheck source=/dev/null
 source <(grep ^export ../variables)
 
-example run/docker.md 'compose up' | grep -v ^export | bash -e | sed 's/node[12]/node/' | sort |
+example run/docker.md 'compose up' | bash -e | sed 's/node[12]/node/' | sort |
     is 'hello shop-cache-1 node shop-web-1 node'
 eventually "curl -fsS 10.0.0.5:8000 | is 'from the laptop'"
 docker compose exec -T cache wget -qO- web | is 'from the laptop'

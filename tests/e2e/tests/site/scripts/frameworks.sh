@@ -6,12 +6,12 @@ run() { example "$@" >example.py && python example.py; }
 
 run ../README.md proffer.Scheduler | grep FINISHED
 run frameworks/python.md proffer.Scheduler | grep FINISHED
-run frameworks/python.md AsyncScheduler | grep FINISHED
-run frameworks/python.md Squares | grep -c FINISHED | is 20
-run run/python.md jobs.submit | grep . | is 'COMPLETED element 2'
+run reference/frameworks/python.md AsyncScheduler | grep FINISHED
+run reference/frameworks/task-queue.md Squares | grep -c FINISHED | is 20
+run reference/run/python.md jobs.submit | grep . | is 'COMPLETED element 2'
 
-example frameworks/python.md AsyncExecutor >timer.py
-example frameworks/python.md ExecutorInfo | sed 's/^/                /' >launch
+example reference/frameworks/executors.md AsyncExecutor >timer.py
+example reference/frameworks/executors.md ExecutorInfo | sed 's/^/                /' >launch
 example frameworks/python.md proffer.Scheduler | sed -e '/self.launch/{r launch' -e 'd}' >scheduler.py
 python scheduler.py | grep 'wait-1.*FINISHED'
 
@@ -21,7 +21,7 @@ from sklearn import datasets, model_selection, svm
 features, labels = datasets.load_iris(return_X_y=True)
 search = model_selection.GridSearchCV(svm.SVC(), {"C": [0.01, 0.1, 10]})
 pool = proffer.Pool(1, requirements=["scikit-learn"])
-$(example run/python.md pool.joblib)
+$(example reference/run/pool.md pool.joblib)
 pool.shutdown()
 print(search.best_params_["C"])
 END

@@ -14,7 +14,7 @@ def count(word):
 END
 cat >project.py <<END
 import proffer, words
-$(example run/python.md 'project="."')
+$(example reference/run/pool-code.md 'project="."')
 with pool:
     print(*pool.map(words.count, "ab"))
 END
