@@ -25,15 +25,15 @@ server.wait_for_termination()
 END
 tar -cf programs.tar migrate serve database orders -C /opt/python/lib/python3*/site-packages grpc typing_extensions.py
 
-example services/apps.md /shop/migrate, | sed "s|}\$|, fetch: $fetch}|" >shop.yaml
+example reference/services/releases.md /shop/migrate, | sed "s|}\$|, fetch: $fetch}|" >shop.yaml
 proffer apply -f shop.yaml
 eventually "grep -oE 'migrated|serving' requests | is 'migrated serving'"
 
-example services/apps.md /shop/pair >pair.yaml
+example reference/services/pods.md /shop/pair >pair.yaml
 proffer apply -f pair.yaml
 eventually 'proffer logs /shop/pair/clock | grep UTC'
 
-eval "$(example services/traffic.md /orders) 'fetch=$fetch'"
+eval "$(example reference/services/traffic.md /orders) 'fetch=$fetch'"
 cat >order.py <<'END'
 import grpc
 channel = grpc.insecure_channel("10.0.0.5:80", [("grpc.default_authority", "orders.example.com")])
@@ -43,16 +43,16 @@ eventually "python order.py | is 'placed tea'"
 
 # The database has a stable address, limits and a volume, in which it notes its agents.
 {
-    example services/dns.md VIP_0
+    example reference/services/stable-addresses.md VIP_0
     example operate/agents.md resourceLimits
-    example services/volumes.md 'size: 100'
+    example reference/services/volumes.md 'size: 100'
     echo "fetch: $fetch"
 } >db.yaml
 proffer apply -f db.yaml
 hosts() { proffer run -- curl -fsS db.vip.proffer:5432/hosts; }
 first=$(eventually hosts)
 other=$(tr 12 21 <<<"$first")
-example services/volumes.md 'volume export' | sed "s/node2/$other/" | as_operator bash -e
+example reference/services/volumes.md 'volume export' | sed "s/node2/$other/" | as_operator bash -e
 eventually "hosts | is '$first $other'"
 
 proffer run --docker busybox -- date | grep UTC

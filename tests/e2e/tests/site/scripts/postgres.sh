@@ -6,7 +6,7 @@ sql() { proffer run --env PGPASSWORD=first -- psql -XAtq -h postgres.vip.proffer
 rows() { eventually "sql 'SELECT name FROM steps' | is '$1'"; }
 agent() { proffer app show /shop/db | grep -o 'node[12]'; }
 
-example services/volumes.md postgres: >db.yaml
+example reference/services/volumes.md postgres: >db.yaml
 sed 's|containerPath: /var/lib/postgresql/data|containerPath: data|; s|/shop/db$|/shop/wrong|; /VIP_0/d' db.yaml >wrong.yaml
 echo first | proffer secret set /shop/db-password
 proffer apply -f db.yaml 2>&1 | tee said
@@ -29,7 +29,7 @@ for _ in 1 2; do
     to=$(agent | tr 12 21)
     sql "INSERT INTO steps VALUES ('$to')"
     expected=$(sql 'SELECT name FROM steps' | paste -s -d ' ')
-    example services/volumes.md 'volume export' | sed "s/node2/$to/" | as_operator bash
+    example reference/services/volumes.md 'volume export' | sed "s/node2/$to/" | as_operator bash
     rows "$expected"
     agent | is "$to"
 done
