@@ -62,7 +62,7 @@ impl Scope {
             warn!(
                 "tasks are in the agent's own unit. With KillMode=process, systemd cannot restart it while a task runs \
                  (219/CGROUP). Set DelegateSubgroup=agent, or before systemd 254 use the two units in \
-                 docs/operate/agents.md"
+                 docs/reference/operate/agents.md"
             );
         }
     }

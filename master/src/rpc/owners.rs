@@ -96,7 +96,8 @@ impl OwnerService for OwnerHandler {
         caller.set_audit_object(format_args!("{} {uids}", if wanted.is_separate { "separate" } else { "shared" }));
         if wanted.is_separate && !present.is_separate && !access.is_secured() {
             return Err(Status::failed_precondition(
-                "this cluster does not know who its callers are; secure it first, as docs/operate/security.md describes",
+                "this cluster does not know who its callers are; secure it first, as \
+                 docs/reference/operate/security.md describes",
             ));
         }
         if request.dry_run || wanted == present {

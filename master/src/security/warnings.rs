@@ -38,7 +38,7 @@ const INSECURE: WarningKind = WarningKind {
     severity: Severity::Warning,
     title: "Servers accept every caller",
     what: "with --insecure, anyone who can reach these servers has full access",
-    advice: "secure the cluster as docs/operate/security.md describes, and restart them without --insecure",
+    advice: "secure the cluster as docs/reference/operate/security.md describes, and restart them without --insecure",
     command: "proffer token create agent",
 };
 

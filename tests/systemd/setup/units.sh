@@ -9,6 +9,7 @@ echo 'proffer:x:999:999::/var/lib/proffer:/bin/sh' >>etc/passwd
 echo 'proffer:x:999:' >>etc/group
 # Units need these targets, which have nothing to do here.
 for target in sysinit basic; do printf '[Unit]\nDefaultDependencies=no\n' >"etc/systemd/system/$target.target"; done
+page=$repository/docs/reference/operate/agents.md
 for file in proffer-tasks.service user.conf; do
-    sed -n "\|^# /etc/systemd/system/.*$file|,/^\`\`\`/p" "$repository/docs/operate/agents.md" | sed '$d' >"manual/$file"
+    sed -n "\|^# /etc/systemd/system/.*$file|,/^\`\`\`/p" "$page" | sed '$d' >"manual/$file"
 done

@@ -173,7 +173,8 @@ mod tests {
 
     #[test]
     fn the_kinds_are_those_of_the_manual() {
-        let tables = include_str!("../../../../docs/operate/monitoring.md").split("| Kind | Recorded when |\n").skip(1);
+        let page = include_str!("../../../../docs/reference/operate/history.md");
+        let tables = page.split("| Kind | Recorded when |\n").skip(1);
         let rows = tables.flat_map(|table| table.lines().take_while(|line| line.starts_with('|')));
         assert_eq!(rows.filter_map(|row| row.split('`').nth(1)).collect::<Vec<_>>(), KINDS);
     }

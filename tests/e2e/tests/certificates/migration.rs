@@ -1,4 +1,4 @@
-//! A cluster that runs with `--insecure` is secured role by role, as `docs/operate/security.md` describes.
+//! A cluster that runs with `--insecure` is secured one server at a time, as `docs/reference/operate/security.md` says.
 
 use anyhow::Result;
 use e2e::{

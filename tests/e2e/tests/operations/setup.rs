@@ -1,11 +1,12 @@
-//! Sets up the cluster with the commands of `docs/operate/cluster.md`.
+//! Sets up the cluster with the commands of `docs/operate/cluster.md` and `docs/operate/routine.md`.
 
 use crate::operations::machine::Machine;
 use anyhow::{Context, Result, ensure};
 use e2e::{external::pebble::Pebble, site::Shell};
 use std::{collections::VecDeque, fs, path::PathBuf};
 
-const PAGE: &str = include_str!("../../../../docs/operate/cluster.md");
+const PAGE: &str =
+    concat!(include_str!("../../../../docs/operate/cluster.md"), include_str!("../../../../docs/operate/routine.md"));
 
 /// Stands in the manual for a secret. The operator pastes such a line from the output of an earlier command.
 const SECRET: char = '…';

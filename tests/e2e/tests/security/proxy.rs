@@ -30,7 +30,8 @@ fn prefix(role: Role) -> &'static str {
 
 /// The manual's example with this cluster's addresses. The standby master comes first.
 fn configuration(cluster: &Cluster, standby: &str, port: u16) -> Result<String> {
-    let manual = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/operate/monitoring.md"))?;
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/operate/console.md");
+    let manual = fs::read_to_string(page)?;
     let example = manual.split("```nginx\n").nth(1).and_then(|rest| rest.split("```").next()).context("no example")?;
     let named = |role| cluster.address(role).replace("127.0.0.1", "localhost");
     let last = example.find("    location /jobs/").and_then(|start| example[start..].strip_suffix("}\n"));

@@ -12,7 +12,7 @@ const CONTROL_MACHINES: [&str; 3] = ["control1", "control2", "control3"];
 
 /// Runs the manual's script. Its `ssh` finds the machine by its address.
 async fn rolling_restart(site: &Site) -> Result<Output> {
-    let page = include_str!("../../../../docs/operate/cluster.md");
+    let page = include_str!("../../../../docs/operate/routine.md");
     let (_, section) = page.split_once("## Restart the servers").context("the manual has no such section")?;
     let (_, rest) = section.split_once("```sh\n").context("the manual has no script")?;
     let (lines, _) = rest.split_once("```").context("the script has no end")?;

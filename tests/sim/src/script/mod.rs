@@ -23,7 +23,7 @@
 //!
 //! A block is a paragraph: some commands, and, if they print something, a line `----` and the text that they print. The
 //! form is that of CockroachDB's `datadriven`. With `UPDATE_GOLDEN=1` the test rewrites the texts. Comments name what a
-//! script shows (`# shows: INVARIANT ...`), the case of `docs/operate/troubleshooting.md` that it plays
+//! script shows (`# shows: INVARIANT ...`), the case of `docs/reference/operate/failures.md` that it plays
 //! (`# row: ...`), and the planted faults that it must find (`# finds: SWITCH ...`).
 //!
 //! | command | what it does |

@@ -44,7 +44,7 @@ eventually "python order.py | is 'placed tea'"
 # The database has a stable address, limits and a volume, in which it notes its agents.
 {
     example reference/services/stable-addresses.md VIP_0
-    example operate/agents.md resourceLimits
+    example reference/operate/isolation.md resourceLimits
     example reference/services/volumes.md 'size: 100'
     echo "fetch: $fetch"
 } >db.yaml
