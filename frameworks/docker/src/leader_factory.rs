@@ -10,6 +10,7 @@ use crate::{
 };
 use coordination::Objects;
 use docker_front_core::{Config, Input, NodeReport, Pool, Publish};
+use docker_relay::runs::Runs;
 use durable_core::Machine;
 use framework_durable::{DurableCore, Error, Inbox, Instance, LeaderFactory, NewTerm, StoredSettings};
 use proffer_framework::{Framework, MasterAddress, operator::Operator};
@@ -71,6 +72,7 @@ impl LeaderFactory for DockerLeaderFactory {
             copy_locks: CopyLocks::default(),
             buildkit_claims: Default::default(),
             execs: Execs::default(),
+            runs: Runs::default(),
             name: options.instance.framework_name.clone(),
             defaults: config.defaults,
             mem_limit: settings.mem_limit,

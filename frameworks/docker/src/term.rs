@@ -8,6 +8,7 @@ use crate::{
     ports::Ports,
 };
 use docker_front_core::{Amounts, Answer, Command, Input, Node, NodeState, Refusal, View};
+use docker_relay::runs::Runs;
 use framework_durable::StoreUsage;
 use framework_durable::{backup::Release, proxy::RequestError};
 use membership::Member;
@@ -37,6 +38,7 @@ pub(crate) struct Term {
     pub(crate) copy_locks: CopyLocks,
     pub(crate) buildkit_claims: BuildKitClaims,
     pub(crate) execs: Execs,
+    pub(crate) runs: Runs,
     /// The framework's name.
     pub(crate) name: String,
     /// What a container claims if its owner sets no amounts.

@@ -7,6 +7,7 @@ mod exec_warnings;
 mod front;
 mod proxy;
 mod push;
+mod runs;
 mod socket;
 
 pub use socket::Socket;

@@ -5,6 +5,7 @@ use super::{
     exec_warnings::ExecWarnings,
     front::{Front, Refusal},
     push,
+    runs::Part,
 };
 use anyhow::Result;
 use axum::{
@@ -14,7 +15,7 @@ use axum::{
     response::IntoResponse,
 };
 use docker_front_api::error::ErrorBody;
-use docker_relay::{Expected, relay};
+use docker_relay::{Expected, relay, runs::Runs};
 use hyper::{
     body::{Bytes, Frame, Incoming, SizeHint},
     server::conn::http1,
@@ -30,23 +31,34 @@ use std::{
     task::{Context, Poll},
     time::Duration,
 };
-use tokio::{io::AsyncWriteExt, net::UnixStream, sync::Mutex, task::JoinSet, time::timeout};
+use tokio::{
+    io::AsyncWriteExt,
+    net::UnixStream,
+    sync::{Mutex, oneshot},
+    task::JoinSet,
+    time::timeout,
+};
 
 /// How long a client may go on sending after the last answer.
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// What all connections of a socket have in common.
+pub(super) struct Shared {
+    pub(super) copies: Arc<Copies>,
+    pub(super) warnings: ExecWarnings,
+    pub(super) runs: Runs,
+}
+
 /// Serves one connection of a client.
-pub(super) async fn serve(client: UnixStream, front: Front, copies: Arc<Copies>, warnings: Arc<ExecWarnings>) {
+pub(super) async fn serve(client: UnixStream, front: Front, shared: Arc<Shared>) {
     // An upgraded connection ends with this task, so that closing the socket ends all of them.
     let state = Arc::new(Mutex::new((front, JoinSet::new())));
     let service = service_fn(|request: Request<Incoming>| {
         let state = Arc::clone(&state);
-        let copies = Arc::clone(&copies);
-        let warnings = Arc::clone(&warnings);
+        let shared = Arc::clone(&shared);
         async move {
             let (front, upgraded) = &mut *state.lock().await;
-            let answer = Box::pin(answer(front, &copies, &warnings, upgraded, request.map(Body::new))).await;
-            Ok::<_, Infallible>(answer.unwrap_or_else(|error| failure(&error)))
+            Ok::<_, Infallible>(answer(front, &shared, upgraded, request.map(Body::new)).await)
         }
     });
     let duplicate = client.as_fd().try_clone_to_owned();
@@ -67,13 +79,34 @@ async fn discard_rest(client: OwnedFd) -> io::Result<u64> {
 
 async fn answer(
     front: &mut Front,
-    copies: &Copies,
-    warnings: &ExecWarnings,
+    shared: &Shared,
+    upgraded: &mut JoinSet<()>,
+    request: Request<Body>,
+) -> Response<Body> {
+    let part = Part::of(&shared.runs, without_version(request.uri().path()), &request);
+    let (sender, complete) = oneshot::channel();
+    let passed = Box::pin(pass_on(front, shared, upgraded, request, sender)).await;
+    let response = passed.unwrap_or_else(|error| failure(&error));
+    match part {
+        Some(part) => part.finish(&shared.runs, response, complete),
+        None => response,
+    }
+}
+
+fn without_version(path: &str) -> &str {
+    path.strip_prefix("/v1.").and_then(|rest| Some(&rest[rest.find('/')?..])).unwrap_or(path)
+}
+
+/// `complete` gets a message once the whole output of an upgraded connection has been passed on.
+async fn pass_on(
+    front: &mut Front,
+    shared: &Shared,
     upgraded: &mut JoinSet<()>,
     mut request: Request<Body>,
+    complete: oneshot::Sender<()>,
 ) -> Result<Response<Body>> {
-    let path = request.uri().path().to_owned();
-    let path = path.strip_prefix("/v1.").and_then(|rest| Some(&rest[rest.find('/')?..])).unwrap_or(&path);
+    let Shared { copies, warnings, .. } = shared;
+    let path = without_version(request.uri().path()).to_owned();
     if path == "/containers/json" {
         copies.request_check();
     }
@@ -107,7 +140,8 @@ async fn answer(
             if let Ok((client, server)) = tokio::try_join!(client, server) {
                 let mut client = TokioIo::new(client);
                 let _ = client.write_all(&first_output).await;
-                let _ = Box::pin(relay(client, TokioIo::new(server), Expected::Frames, || (), cause)).await;
+                let on_complete = || _ = complete.send(());
+                let _ = Box::pin(relay(client, TokioIo::new(server), Expected::Frames, on_complete, cause)).await;
             }
         });
     }

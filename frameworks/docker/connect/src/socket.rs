@@ -1,7 +1,13 @@
 //! A private Unix socket that leads to the Docker front with the user's login. Docker's clients cannot send a token.
 
-use super::{copies::Copies, exec_warnings::ExecWarnings, front::Front, proxy};
+use super::{
+    copies::Copies,
+    exec_warnings::ExecWarnings,
+    front::Front,
+    proxy::{self, Shared},
+};
 use anyhow::{Context, Result};
+use docker_relay::runs::Runs;
 use proffer_client::discovery::Instances;
 use std::{
     fs, io,
@@ -104,14 +110,14 @@ fn bind_privately(socket: &UnixSocket, path: &Path) -> io::Result<()> {
 async fn serve(listener: UnixListener, front: Instances, copies: Copies) {
     let mut connections = JoinSet::new();
     let copies = Arc::new(copies);
-    let warnings = Arc::new(ExecWarnings::default());
     connections.spawn(Arc::clone(&copies).report_outdated(Front::new(front.clone())));
+    let shared = Arc::new(Shared { copies, warnings: ExecWarnings::default(), runs: Runs::default() });
     loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
                 Ok((client, _)) => {
                     let front = Front::new(front.clone());
-                    connections.spawn(proxy::serve(client, front, Arc::clone(&copies), Arc::clone(&warnings)));
+                    connections.spawn(proxy::serve(client, front, Arc::clone(&shared)));
                 }
                 Err(_) => sleep(ACCEPT_PAUSE).await,
             },

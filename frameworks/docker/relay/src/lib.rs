@@ -3,6 +3,8 @@
 //! Clients take the end of an attached stream for the end of the output, even in the middle of a frame. So only whole
 //! frames are passed on, and a cut adds the frame by which engines report an error.
 
+pub mod runs;
+
 use bytes::BytesMut;
 use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, sink, split};

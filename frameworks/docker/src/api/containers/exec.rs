@@ -3,15 +3,16 @@
 //! When a command's stream ends for any reason, clients ask for its exit code, and take a missing one for 0. So the front
 //! reports success only if it has passed on the whole output.
 
-use super::{MERGE_TIMEOUT, find, is_id, privileged, respond, success, text};
+use super::{MERGE_TIMEOUT, find, is_id, privileged, respond, success, text, user_agent};
 use crate::api::{self, Call, Failure};
 use axum::{
     Json,
     extract::Request,
-    http::{Method, StatusCode, header},
+    http::{Method, StatusCode},
     response::{IntoResponse, Response},
 };
 use docker_front_core::access;
+use docker_relay::runs::is_docker_command;
 use futures::{StreamExt, stream::FuturesUnordered};
 use proto_types::AgentId;
 use serde_json::Value;
@@ -133,8 +134,7 @@ pub(crate) async fn pass_exec(call: Call, request: Request) -> Result<Response, 
     let container = container.ok_or_else(|| Failure::not_found(format!("No such exec instance: {}", call.name)))?;
     view.ready(&container.agent)?;
     if call.action == "json" {
-        let program = request.headers().get(header::USER_AGENT).map_or(&[][..], |name| name.as_bytes());
-        let is_cli = program.starts_with(b"Docker-Client/") || program.starts_with(b"compose/");
+        let is_cli = is_docker_command(user_agent(&request));
         return inspect(&call, &container.agent, is_cli).await;
     }
     if call.action == "start" {

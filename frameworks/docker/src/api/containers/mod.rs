@@ -13,6 +13,7 @@ mod mounts;
 mod ports;
 mod privileged;
 mod references;
+pub(super) mod runs;
 pub(super) mod temporary;
 
 pub(crate) use copied_files::describe_copied;
@@ -43,7 +44,7 @@ use futures::future::join_all;
 use proto_types::AgentId;
 use serde_json::Value;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
-use tokio::time::timeout;
+use tokio::{sync::oneshot, time::timeout};
 
 /// The caller's container with this name or id, if its agent serves requests.
 pub(crate) fn find(call: &Call, reference: &str) -> Result<Arc<Container>, Failure> {
@@ -54,10 +55,15 @@ pub(crate) fn find(call: &Call, reference: &str) -> Result<Arc<Container>, Failu
 }
 
 /// Passes a request on to the container's engine, and streams the answer.
-pub(crate) async fn pass(call: Call, mut request: Request) -> Result<Response, Failure> {
-    let container = find(&call, &call.name)?;
+pub(crate) async fn pass(call: Call, request: Request) -> Result<Response, Failure> {
+    pass_watched(&call, request, oneshot::channel().0).await
+}
+
+/// Like [`pass`]. `complete` gets a message once the whole output of an upgraded connection has been passed on.
+async fn pass_watched(call: &Call, mut request: Request, complete: oneshot::Sender<()>) -> Result<Response, Failure> {
+    let container = find(call, &call.name)?;
     if ["attach", "archive", "unpause"].contains(&call.action) {
-        privileged::check_use(&call, &container).await?;
+        privileged::check_use(call, &container).await?;
     }
     if container.resumes && ["stop", "kill"].contains(&call.action) {
         call.term.ask(Command::StayStopped(container.key.clone())).await?;
@@ -71,7 +77,11 @@ pub(crate) async fn pass(call: Call, mut request: Request) -> Result<Response, F
     // Over TCP, clients accept gzip, and engines compress an archive much more slowly than a network carries it.
     request.headers_mut().remove(header::ACCEPT_ENCODING);
     let request = call.retarget(request, &["containers", &container.id, call.action]);
-    Ok(call.term.engines.pass(&container.agent, request).await?)
+    Ok(call.term.engines.pass_watched(&container.agent, request, complete).await?)
+}
+
+fn user_agent(request: &Request) -> &[u8] {
+    request.headers().get(header::USER_AGENT).map_or(&[], |name| name.as_bytes())
 }
 
 /// Whether the caller's containers may only use the memory that they claim.
