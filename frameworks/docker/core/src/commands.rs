@@ -86,7 +86,10 @@ impl Pool {
                 return self.connect_network(&id, &key).map(Answer::Network).map(Some);
             }
             Command::DisconnectNetwork { id, key } => {
-                self.change(&key, |container| _ = container.networks.remove(&id));
+                self.change(&key, |container| {
+                    container.networks.remove(&id);
+                    container.removed_networks.remove(&id);
+                });
                 self.unsaved.now(Object::Container(key));
             }
             Command::RemoveNetwork(id) => self.remove_network(id),
@@ -146,10 +149,7 @@ impl Pool {
     fn start(&mut self, request: RequestId, key: &Key) -> Result<(), Refusal> {
         let container = self.container(key)?;
         self.view.ready(&container.agent)?;
-        // Another user may have the network's name now, and the engine would join the container to that network.
-        if let Some(id) = container.networks.iter().find(|id| !self.view.networks.contains_key(*id)) {
-            return Err(Refusal::NotFound(format!("network {id} not found")));
-        }
+        self.check_networks_exist(&container)?;
         if let Some(port) = self.taken_port(&container) {
             return Err(Refusal::PortTaken(port));
         }

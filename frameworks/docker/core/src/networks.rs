@@ -1,6 +1,6 @@
 //! The records of networks and volumes. They exist only here until a container uses them.
 
-use crate::{Key, Network, Pool, Refusal, Volume, names, store::Object};
+use crate::{Container, Key, Network, Pool, Refusal, Volume, names, store::Object};
 use docker_front_api::labels;
 use proto_types::AgentId;
 use serde_json::Value;
@@ -111,10 +111,29 @@ impl Pool {
     }
 
     pub(crate) fn remove_network(&mut self, id: String) {
-        if let Some(network) = self.view.networks.remove(&id) {
-            self.view.network_names.remove(&network.name);
-            self.unsaved.now(Object::Network(id));
+        let Some(network) = self.view.networks.remove(&id) else { return };
+        self.view.network_names.remove(&network.name);
+        let members: Vec<Key> = self.view.network_users(&id).map(|container| container.key.clone()).collect();
+        for key in members {
+            self.change(&key, |container| _ = container.removed_networks.insert(id.clone(), network.name.clone()));
         }
+        self.unsaved.now(Object::Network(id));
+    }
+
+    /// Another user may have a removed network's name now, and the engine would join the container to that network.
+    pub(crate) fn check_networks_exist(&self, container: &Container) -> Result<(), Refusal> {
+        let Some(id) = container.networks.iter().find(|id| !self.view.networks.contains_key(*id)) else {
+            return Ok(());
+        };
+        let name = &container.name;
+        Err(Refusal::NotFound(match container.removed_networks.get(id) {
+            Some(network) => format!(
+                "network {network} not found, because it was removed; create it again with `docker network create` or \
+                 `docker compose up`, or create container {name} again"
+            ),
+            // Earlier releases did not record the network's name.
+            None => format!("network {id} not found, because it was removed; create container {name} again"),
+        }))
     }
 
     pub(crate) fn create_volume(

@@ -8,7 +8,11 @@ use docker_front_api::{copies, labels};
 use proto_types::{AgentId, Labels, TaskId};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{collections::BTreeSet, fmt, ops::RangeInclusive};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    ops::RangeInclusive,
+};
 
 /// The front's own name for a container. It exists before the engine's id does, and never changes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -38,6 +42,9 @@ pub struct Container {
     pub ports: Vec<Port>,
     /// The pool's ids of its networks.
     pub networks: BTreeSet<String>,
+    /// The names of those among them that have been removed, by their ids.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub removed_networks: BTreeMap<String, String>,
     pub volumes: BTreeSet<String>,
     pub auto_remove: bool,
     pub has_restart_policy: bool,

@@ -30,7 +30,7 @@ async fn current_compose_does_the_same_for_a_user_who_may_only_use_docker() -> R
 async fn run_project(pool: &Pool, client: &Client, containers: [&str; 3]) -> Result<()> {
     step(client, "compose.sh", "up").await?;
     pool.claims_are(&containers).await?;
-    for name in ["up_again", "scale_and_run", "interrupt", "down"] {
+    for name in ["up_again", "scale_and_run", "interrupt", "up_after_prune", "down"] {
         step(client, "compose.sh", name).await?;
     }
     pool.claims_are(&[]).await

@@ -7,6 +7,7 @@ mod containers;
 mod copies;
 mod faults;
 mod images;
+mod networks;
 mod output;
 mod overlay;
 mod projects;

@@ -5,7 +5,11 @@ use crate::{Action, Amounts, Container, ContainerState, Key, Network, Pool, Port
 use docker_front_api::labels;
 use proto_types::{AgentId, Labels};
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 /// The node executor ends the claim of a container that has ended. After this time the core does.
 const RELEASE_AFTER: Duration = Duration::from_secs(5);
@@ -179,6 +183,7 @@ impl Pool {
             gpus: record.gpus,
             ports: record.ports,
             networks: record.networks.into_iter().map(|(id, ..)| id).collect(),
+            removed_networks: BTreeMap::new(),
             volumes: record.volumes,
             auto_remove: record.auto_remove,
             has_restart_policy: record.has_restart_policy,

@@ -13,7 +13,7 @@ use crate::{
     store::Object,
 };
 use proto_types::{AgentId, KillPolicy, Labels, Resources, TaskId, TaskInfo};
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// What `docker stop` gives a container by default.
 const GRACE: Duration = Duration::from_secs(10);
@@ -111,6 +111,7 @@ impl Pool {
             gpus: if replaces.is_some() { self.inherit_gpus(new) } else { placement.gpus.clone() },
             ports,
             networks: networks.iter().map(|(_, network)| network.id.clone()).collect(),
+            removed_networks: BTreeMap::new(),
             volumes: placement.volumes.iter().cloned().collect(),
             auto_remove: placement.auto_remove,
             has_restart_policy: placement.has_restart_policy,

@@ -103,16 +103,26 @@ fn the_name_of_a_container_that_removes_itself_is_free_at_once() {
 }
 
 #[test]
-fn a_container_does_not_start_after_its_network_was_removed() {
+fn a_container_does_not_start_until_its_removed_network_is_replaced() {
     let mut world = World::new();
     let id = create_network(&mut world, "shop", false);
     let web = world.create(Placement { networks: vec!["shop".to_owned()], ..container("web", 100) }).unwrap();
     assert_eq!(world.view().network_users(&id).next().unwrap().key, web.key);
     assert_eq!(world.view().network_by_name("shop").unwrap().id, id);
     world.ask(Command::RemoveNetwork(id.clone())).unwrap();
-    create_network(&mut world, "shop", false);
-    assert_eq!(refusal(world.start(&web)), format!("404 network {id} not found"));
+    world.restart_front();
+    world.pass(200);
+    let wanted = "404 network shop not found, because it was removed; create it again with `docker network create` or \
+                  `docker compose up`, or create container web again";
+    assert_eq!(refusal(world.start(&web)), wanted);
+    assert_eq!(world.view().containers[&web.key].removed_networks[&id], "shop");
+
+    // The name alone is not enough. The server first connects the container to the new network at its engine.
+    let new = create_network(&mut world, "shop", false);
+    world.ask(Command::ConnectNetwork { id: new, key: web.key.clone() }).unwrap();
+    assert_eq!(refusal(world.start(&web)), wanted);
     world.ask(Command::DisconnectNetwork { id, key: web.key.clone() }).unwrap();
+    assert!(world.view().containers[&web.key].removed_networks.is_empty());
     world.start(&web).unwrap();
 }
 

@@ -5,7 +5,7 @@ use super::{
     text,
 };
 use crate::{
-    api::{self, Call, Failure},
+    api::{self, Call, Failure, networks},
     engines::Reply,
 };
 use axum::{
@@ -49,6 +49,7 @@ async fn restart(call: &Call, container: &Container) -> Result<Reply, Failure> {
 }
 
 async fn claim_and_publish(call: &Call, container: &Container) -> Result<(), Failure> {
+    Box::pin(networks::rejoin(call, container)).await?;
     call.term.ask(Command::Start(container.key.clone())).await?;
     call.term.ports.open(&container.key).await
 }

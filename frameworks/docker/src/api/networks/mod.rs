@@ -1,8 +1,10 @@
 //! Networks. A local network is only a record until its first container, and stays on that container's agent.
 
 mod engine;
+mod removed;
 
 pub(crate) use engine::ensure;
+pub(crate) use removed::rejoin;
 
 use super::{
     Call, Failure,
@@ -121,28 +123,32 @@ pub(crate) async fn connect(call: Call, request: Request) -> Result<Response, Fa
 
 pub(crate) async fn disconnect(call: Call, request: Request) -> Result<Response, Failure> {
     let (container, body) = endpoint(&call, request).await?;
+    if let Some((id, name)) = container.removed_networks.iter().find(|(_, name)| **name == call.name) {
+        return leave(&call, &container, id, name, &body).await;
+    }
     match find(&call).await? {
         Found::Builtin(details) => send(&call, text(&details, "Name").unwrap_or_default(), &container, &body).await,
         Found::Own(network) if !container.networks.contains(&network.id) => {
             Err(Failure::internal(format!("container {} is not connected to network {}", container.id, network.name)))
         }
-        Found::Own(network) => {
-            let response = send(&call, &network.name, &container, &body).await?;
-            if call.is_privileged() || !was_created_with(&call, &container, &network).await? {
-                call.term
-                    .ask(Command::DisconnectNetwork { id: network.id.clone(), key: container.key.clone() })
-                    .await?;
-            }
-            Ok(response)
-        }
+        Found::Own(network) => leave(&call, &container, &network.id, &network.name, &body).await,
     }
+}
+
+/// Disconnects the container from the network with this pool id and name.
+async fn leave(call: &Call, container: &Container, id: &str, name: &str, body: &Value) -> Result<Response, Failure> {
+    let response = send(call, name, container, body).await?;
+    if call.is_privileged() || !was_created_with(call, container, name).await? {
+        call.term.ask(Command::DisconnectNetwork { id: id.to_owned(), key: container.key.clone() }).await?;
+    }
+    Ok(response)
 }
 
 /// An engine that starts a container without networks connects it to its first one again, by name. So the container
 /// still counts as a member. Otherwise it could enter the network of another user who takes that name later.
-async fn was_created_with(call: &Call, container: &Container, network: &Network) -> Result<bool, Failure> {
+async fn was_created_with(call: &Call, container: &Container, network: &str) -> Result<bool, Failure> {
     let details = records::inspect(call, &container.agent, &call.path(&["containers", &container.id, "json"])).await?;
-    Ok(details.is_some_and(|details| details["HostConfig"]["NetworkMode"] == network.name.as_str()))
+    Ok(details.is_some_and(|details| details["HostConfig"]["NetworkMode"] == network))
 }
 
 /// The container of a `connect` or `disconnect`, and the body for its engine.

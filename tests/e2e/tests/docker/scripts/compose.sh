@@ -57,6 +57,18 @@ interrupt() {
     prints 3 count docker ps --all --quiet --filter exited=0
 }
 
+prune_networks() {
+    docker network prune --force >/dev/null
+    docker network ls --quiet --filter name=shop
+}
+
+# The containers are stopped, so their network counts as unused.
+up_after_prune() {
+    eventually '' prune_networks
+    $COMPOSE up -d
+    eventually $'start\nstart\nstart' $COMPOSE exec -T web wget -q -O - http://db:5432/starts
+}
+
 bake() {
     cp -r "$(dirname "$COMPOSE_FILE")" .
     (cd shop && DOCKER_BUILDKIT=1 docker buildx bake --file docker-compose.yml --set web.tags=baked web)
