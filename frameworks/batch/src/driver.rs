@@ -87,7 +87,8 @@ impl Shell for BatchShell {
             Body::Suppress => context.suppress(),
             Body::Revive => context.revive(),
             Body::Reconcile(queries) => context.reconcile(queries),
-            Body::Mail(message) => self.mailer.send(*message),
+            Body::Mail { message, is_retry } => self.mailer.send(message, is_retry),
+            Body::MailLost { subject, why } => self.mailer.report_loss(&subject, why),
             Body::Record(event) => member.record_event(history_event(*event)),
             Body::Reply(request, answer) => {
                 if let Some(waiting) = self.requests.take(request.0) {

@@ -46,9 +46,10 @@ impl LeaderFactory for BatchLeaderFactory {
         let framework =
             builder.drain_policy(proffer_framework::DrainPolicy::FinishJobs).build().map_err(Error::Framework)?;
         let stored = objects.list("").map(|(key, object)| (key, &*object.value));
+        let store = objects.cluster().to_string();
         let archive = ArchiveReader {
             archive: Arc::clone(&self.archive),
-            queue: objects.cluster().to_string(),
+            queue: store.clone(),
             keep_ms: u64::try_from(flags.keep.as_millis()).unwrap_or(u64::MAX),
         };
         let config = options.core(&flags, instance.leadership.address(), &instance.member);
@@ -79,7 +80,7 @@ impl LeaderFactory for BatchLeaderFactory {
             other_work,
             derive_key,
         });
-        let mailer = crate::mail::Mailer::start(&options.mail);
+        let mailer = crate::mail::Mailer::new(&options.mail, &store, term.inbox().clone());
         let shell = BatchShell::new(options.instance.framework_name.clone(), mailer, Arc::clone(&term.round_times));
         crate::restore::check(&term);
         crate::secrets::supply(&term);

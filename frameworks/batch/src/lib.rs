@@ -87,5 +87,5 @@ async fn serve(options: Options, stop: CancellationToken, ready: fn(SocketAddr))
         guard: instance.guard(&options.instance, routes()).with_error_pages(web_console::error_pages),
         router: api::router(api).merge(instance.backup_router(&options.instance)),
     };
-    instance.run(&BatchLeaderFactory { options, metrics, accounting, archive }, service, ready).await
+    Box::pin(instance.run(&BatchLeaderFactory { options, metrics, accounting, archive }, service, ready)).await
 }

@@ -59,7 +59,7 @@ pub struct Config {
     pub backfill: bool,
     /// Whether ended attempts wait for [`Input::Accounted`] before they are forgotten.
     pub accounting: bool,
-    /// Whether the framework has a mail program.
+    /// Whether the framework has a mail program or a mail server.
     pub sends_mail: bool,
     /// Whether a new leader starts no job before [`Input::Users`].
     pub awaits_users: bool,
@@ -164,6 +164,8 @@ pub struct Batch {
     /// When the latest retry in each array was recorded, in milliseconds since 1970.
     pub(crate) retries_recorded: BTreeMap<JobId, u64>,
     pub(crate) time_warnings: crate::mail::TimeWarnings,
+    pub(crate) spool: crate::mail::spool::Spool,
+    pub(crate) last_mail_number: u64,
     pub(crate) restore_check: Check,
     pub(crate) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
@@ -257,6 +259,7 @@ impl Machine for Batch {
             Input::Users(states) => self.on_users(states),
             Input::OtherWork(work) => self.on_other_work(work),
             Input::OtherUsage(periods) => self.on_other_usage(&periods),
+            Input::Mailed(result) => self.on_mailed(result),
             Input::Tick => self.on_tick(),
         }
         self.propagate_changes();
@@ -272,6 +275,7 @@ impl Machine for Batch {
         }
         self.revive_or_suppress();
         self.view.needs_agents = self.needs_agents();
+        self.send_next_mail();
         self.store_restore();
         self.outbox.flush(effects);
     }
@@ -361,6 +365,8 @@ impl Batch {
             preemptions: crate::scheduler::preemption::Preemptions::default(),
             retries_recorded: BTreeMap::new(),
             time_warnings: crate::mail::TimeWarnings::default(),
+            spool: crate::mail::spool::Spool::default(),
+            last_mail_number: 0,
             restore_check: Check::default(),
             submissions: BTreeMap::new(),
             outbox: Outbox::default(),

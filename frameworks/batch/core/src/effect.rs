@@ -4,7 +4,7 @@ use crate::{Event, RequestId};
 use batch_api::JobId;
 use durable_core::Action;
 use proto_types::{KillPolicy, OfferId, TaskId, TaskStatus, demand::Demand, reconcile::Query, scheduling::Acceptance};
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Body {
@@ -29,7 +29,17 @@ pub enum Body {
     Reconcile(Vec<Query>),
     /// Add an event to the history.
     Record(Box<Event>),
-    Mail(Box<crate::MailMessage>),
+    /// Try once to send a mail. No other mail is sent until [`crate::Input::Mailed`] has the result.
+    Mail {
+        message: Arc<crate::MailMessage>,
+        /// Whether this leader has tried it before.
+        is_retry: bool,
+    },
+    /// Tell the operator that a mail is given up.
+    MailLost {
+        subject: String,
+        why: crate::MailLoss,
+    },
     Reply(RequestId, Result<Answer, Refused>),
 }
 
@@ -73,7 +83,8 @@ impl Action for Body {
             | Self::SetDemands(_)
             | Self::Reconcile(_)
             | Self::Record(_)
-            | Self::Mail(_)
+            | Self::Mail { .. }
+            | Self::MailLost { .. }
             | Self::Reply(..) => true,
             Self::Decline(..) | Self::Suppress | Self::Revive => false,
         }

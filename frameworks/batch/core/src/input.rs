@@ -44,6 +44,8 @@ pub enum Input {
     OtherWork(crate::OtherWork),
     /// The usage outside of batch jobs in periods that have ended, the oldest first.
     OtherUsage(Vec<crate::UsagePeriod>),
+    /// The result of the last [`crate::Body::Mail`].
+    Mailed(crate::MailResult),
     /// The server sends this several times a second, so that timers can fire.
     Tick,
 }

@@ -46,6 +46,7 @@ pub use job::element::{Element, Phase, Rank};
 pub use job::growth::Grown;
 pub use job::{Cancelled, Job, Requested};
 pub use mail::MailMessage;
+pub use mail::spool::{MailLoss, MailResult};
 pub use node_states::NodeChange;
 pub use scheduler::fair_share::Share;
 pub use scheduler::other_work::{OtherWork, UsagePeriod};

@@ -1,11 +1,19 @@
-//! Decides which mail a job causes, and writes it. A mail is sent once the change behind it is stored, and at most once.
+//! Decides which mail a job causes, and writes it.
 
-use crate::{Batch, Body, Cancelled, Element, Job, Phase, node_states::one_line};
+pub(crate) mod spool;
+mod turns;
+
+use crate::{
+    Batch, Cancelled, Element, Job, Phase,
+    node_states::one_line,
+    store::{self, Key},
+};
 use batch_api::{
     ElementId, End, Outcome,
     slurm::{CLUSTER, hostlist},
     spec::MailType,
 };
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The parts of the time limit about which a job can be warned, in per cent.
@@ -13,8 +21,13 @@ const WARNINGS: [(MailType, u64); 3] =
     [(MailType::TimeLimit50, 50), (MailType::TimeLimit80, 80), (MailType::TimeLimit90, 90)];
 
 /// One mail. No text in it has a control character, except for the line ends of the body.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct MailMessage {
+    /// Counts the mail of a store. After a restore, numbers are used again.
+    pub number: u64,
+    /// When it was written, in milliseconds since 1970.
+    pub written_ms: u64,
     /// The owner of the job.
     pub owner: String,
     /// Addresses or user names. Each starts with a letter or a digit.
@@ -22,7 +35,15 @@ pub struct MailMessage {
     pub subject: String,
     pub body: String,
     /// The variables for the mail program, with Slurm's names.
-    pub variables: Vec<(&'static str, String)>,
+    pub variables: Vec<(String, String)>,
+}
+
+impl MailMessage {
+    /// Tells this mail from all others of its store. It is the same for all attempts and all leaders.
+    #[must_use]
+    pub fn id(&self) -> String {
+        format!("{}.{}", self.written_ms, self.number)
+    }
 }
 
 /// The running elements that want a warning about their time limit, and until when they were looked at.
@@ -107,6 +128,10 @@ impl Batch {
         let is_wanted = self.job(id.job).is_some_and(|job| job.mails_elements() && job.wants(MailType::Begin));
         if is_wanted && self.attempts.get(&id).is_some_and(|attempt| attempt.started.is_some()) {
             self.notify_running(id, "Began");
+            // The next leader may get the task's update again, and must know that the start has had its mail.
+            if let Some(element) = self.element(id).filter(|_| self.config.sends_mail) {
+                self.outbox.put(&Key::Element(id), store::element(element));
+            }
         }
     }
 
@@ -157,15 +182,15 @@ impl Batch {
 
     fn send_mail(&mut self, event: &str, topic: &Topic<'_>) {
         let recipients = topic.job.spec.mail.iter().flat_map(|mail| mail.recipients(&topic.job.user)).collect();
-        let message = topic.message(event, recipients);
+        let message = topic.message(self.last_mail_number + 1, event, recipients);
         if !message.recipients.is_empty() {
-            self.outbox.push(Body::Mail(Box::new(message)));
+            self.store_mail(message);
         }
     }
 }
 
 impl Topic<'_> {
-    fn message(&self, event: &str, recipients: Vec<String>) -> MailMessage {
+    fn message(&self, number: u64, event: &str, recipients: Vec<String>) -> MailMessage {
         let Self { job, element, state, end, now_ms } = *self;
         let title = match element {
             Some((index, _)) => job.title(index),
@@ -208,12 +233,13 @@ impl Topic<'_> {
             let Some(value) = value.map(|value| one_line(&value, 1000)) else { continue };
             // No line starts with a user's text: `mail` would take `~!` for a command.
             lines.push(format!("{label}: {value}\n"));
-            variables.push((variable, value));
+            variables.push((variable.to_owned(), value));
         }
         let why = end.map(|end| &end.message).or(job.cancelled.as_ref().map(|cancelled| &cancelled.why));
         lines.extend(why.filter(|why| !why.is_empty()).map(|why| format!("Reason: {}\n", one_line(why, 1000))));
         let subject = format!("Slurm Job_id={title} Name={name} {event}, {rest}");
-        MailMessage { owner: job.user.clone(), recipients, subject, body: lines.concat(), variables }
+        let owner = job.user.clone();
+        MailMessage { number, written_ms: now_ms, owner, recipients, subject, body: lines.concat(), variables }
     }
 }
 

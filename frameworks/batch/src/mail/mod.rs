@@ -1,21 +1,19 @@
-//! Passes mail about jobs to the operator's program or mail server, one at a time.
+//! Passes mail about jobs to the operator's program or mail server, and tells the core what came of it.
 
-mod queue;
-mod retry;
 mod smtp;
 
-use batch_core::MailMessage;
+use crate::driver::Message;
+use batch_core::{Input, MailLoss, MailMessage, MailResult};
 use clap::Args;
-use queue::{Mail, Queue};
-use retry::Deferred;
+use framework_durable::Inbox;
 use std::{
     io,
     path::{Path, PathBuf},
     process::{ExitStatus, Stdio},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
-use tokio::{io::AsyncWriteExt, process::Command, sync::mpsc, time::timeout};
+use tokio::{io::AsyncWriteExt, process::Command, time::timeout};
 use tracing::warn;
 
 /// The program is killed after this time.
@@ -69,12 +67,18 @@ impl Error {
     }
 }
 
-/// The queue of mail. What waits when it is dropped is still sent.
 pub(crate) struct Mailer {
-    /// With the channel that wakes the task which delivers it.
-    queue: Option<(Arc<Mutex<Queue>>, mpsc::Sender<()>)>,
-    /// Whether the log already says that mail is being dropped.
-    has_warned: bool,
+    courier: Arc<Courier>,
+    inbox: Inbox<Message>,
+    /// Why the last mail was given up, if none was sent since.
+    last_loss: Option<MailLoss>,
+}
+
+/// What an attempt needs besides the mail.
+struct Courier {
+    options: MailOptions,
+    /// The id of the framework's store. It keeps the Message-IDs of different clusters apart.
+    store: String,
 }
 
 fn program(text: &str) -> Result<PathBuf, String> {
@@ -95,63 +99,54 @@ fn warn_about(program: &Path) {
 }
 
 impl Mailer {
-    pub(crate) fn start(options: &MailOptions) -> Self {
+    pub(crate) fn new(options: &MailOptions, store: &str, inbox: Inbox<Message>) -> Self {
         options.mail_program.as_deref().into_iter().for_each(warn_about);
-        let queue = options.is_enabled().then(|| {
-            let queue = Arc::<Mutex<Queue>>::default();
-            let (wake, woken) = mpsc::channel(1);
-            tokio::spawn(deliver_all(options.clone(), Arc::clone(&queue), woken));
-            (queue, wake)
+        let courier = Courier { options: options.clone(), store: store.to_owned() };
+        Self { courier: Arc::new(courier), inbox, last_loss: None }
+    }
+
+    /// Makes one attempt in the background.
+    pub(crate) fn send(&mut self, message: Arc<MailMessage>, is_retry: bool) {
+        self.last_loss = None;
+        let courier = Arc::clone(&self.courier);
+        let inbox = self.inbox.clone();
+        tokio::spawn(async move {
+            let result = courier.attempt(&message, is_retry).await;
+            inbox.put(Message::Input(Input::Mailed(result))).await;
         });
-        Self { queue, has_warned: false }
     }
 
-    pub(crate) fn send(&mut self, message: MailMessage) {
-        let is_kept = self.queue.as_ref().map(|(queue, wake)| {
-            let is_kept = lock(queue).push(message.into());
-            // A full channel wakes the task too.
-            let _ = wake.try_send(());
-            is_kept
-        });
-        let why = match is_kept {
-            Some(true) => None,
-            Some(false) => Some("too much mail waits for the program"),
-            None => Some("neither --mail-server nor --mail-program is set"),
-        };
-        if let Some(why) = why.filter(|_| !self.has_warned) {
-            warn!("mail about jobs is dropped: {why}");
-        }
-        self.has_warned = why.is_some();
-    }
-}
-
-fn lock(queue: &Mutex<Queue>) -> MutexGuard<'_, Queue> {
-    queue.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-async fn deliver_all(options: MailOptions, queue: Arc<Mutex<Queue>>, mut woken: mpsc::Receiver<()>) {
-    let mut deferred = Deferred::default();
-    loop {
-        let next = lock(&queue).pop().or_else(|| deferred.pop_due());
-        if let Some(mail) = next {
-            if let Err(error) = deliver(&options, &mail).await {
-                deferred.on_failure(mail, &error);
-            }
-            continue;
-        }
-        tokio::select! {
-            Some(()) = woken.recv() => {}
-            Some(()) = deferred.next_round() => {}
-            else => return,
+    /// Logs a mail that the core has given up. A large array must not fill the log with mail that was never stored.
+    pub(crate) fn report_loss(&mut self, subject: &str, why: MailLoss) {
+        let is_repeated = self.last_loss.replace(why) == Some(why);
+        match why {
+            MailLoss::TooOld => warn!(subject, "a mail is lost: {why}"),
+            MailLoss::NotConfigured | MailLoss::NoRoom if is_repeated => {}
+            MailLoss::NotConfigured | MailLoss::NoRoom => warn!(first = subject, "mail about jobs is dropped: {why}"),
         }
     }
 }
 
-async fn deliver(options: &MailOptions, mail: &Mail) -> Result<(), Error> {
-    match (&options.mail_program, &options.mail_server) {
-        (Some(program), _) => timeout(TIMEOUT, run_program(program, &mail.message)).await.unwrap_or(Err(Error::Late)),
-        (None, Some(server)) => server.send(options.mail_from.clone(), mail).await,
-        (None, None) => Ok(()),
+impl Courier {
+    async fn attempt(&self, message: &MailMessage, is_retry: bool) -> MailResult {
+        let Err(error) = self.deliver(message).await else { return MailResult::Delivered };
+        let subject = &message.subject;
+        if !error.is_temporary() {
+            warn!(%error, subject, "a mail is lost");
+            return MailResult::Failed;
+        }
+        if !is_retry {
+            warn!(%error, subject, "a mail will be sent again later");
+        }
+        MailResult::Deferred
+    }
+
+    async fn deliver(&self, message: &MailMessage) -> Result<(), Error> {
+        match (&self.options.mail_program, &self.options.mail_server) {
+            (Some(program), _) => timeout(TIMEOUT, run_program(program, message)).await.unwrap_or(Err(Error::Late)),
+            (None, Some(server)) => server.send(self.options.mail_from.clone(), &self.store, message).await,
+            (None, None) => Ok(()),
+        }
     }
 }
 
@@ -176,4 +171,43 @@ async fn run_program(program: &Path, message: &MailMessage) -> Result<(), Error>
     }
     let status = child.wait().await?;
     if status.success() { Ok(()) } else { Err(Error::Failed(status)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::{
+        io::{BufRead, BufReader, Write},
+        net::TcpListener,
+    };
+
+    /// Receives a mail, answers its text with this code, and returns its id.
+    fn receive(server: &TcpListener, code: u16) -> String {
+        let client = &server.accept().unwrap().0;
+        let say = |code: u16| write!(&mut &*client, "{code} text\r\n").unwrap();
+        let mut lines = BufReader::new(client).lines().map(Result::unwrap);
+        say(220);
+        while lines.next().unwrap() != "DATA" {
+            say(250);
+        }
+        say(354);
+        let text: Vec<String> = lines.take_while(|line| line != ".").collect();
+        say(code);
+        text.iter().find_map(|line| line.strip_prefix("Message-ID: ")).unwrap().to_owned()
+    }
+
+    #[tokio::test]
+    async fn the_servers_code_decides_the_result_and_all_attempts_have_the_same_id() {
+        let server = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mail_server = server.local_addr().unwrap().to_string().parse().ok();
+        let options = MailOptions { mail_program: None, mail_server, mail_from: "jobs@site.test".parse().ok() };
+        let courier = Courier { options, store: "store".to_owned() };
+        let recipients = vec!["ann".to_owned()];
+        let message = MailMessage { number: 7, written_ms: 1000, recipients, ..MailMessage::default() };
+        let received = std::thread::spawn(move || [550, 451, 250].map(|code| receive(&server, code)));
+        for wanted in [MailResult::Failed, MailResult::Deferred, MailResult::Delivered] {
+            assert_eq!(courier.attempt(&message, false).await, wanted);
+        }
+        assert_eq!(received.join().unwrap(), ["<1000.7.store@site.test>"; 3]);
+    }
 }

@@ -1,7 +1,8 @@
 //! Hands mail to a server that relays it.
 
-use super::{Error, TIMEOUT, queue::Mail};
+use super::{Error, TIMEOUT};
 use axum::http::uri::Authority;
+use batch_core::MailMessage;
 use lettre::{Address, Message, SmtpTransport, Transport, message::header::ContentType};
 use std::str::FromStr;
 use tokio::task::spawn_blocking;
@@ -29,20 +30,21 @@ impl FromStr for Server {
 }
 
 impl Server {
-    pub(super) async fn send(&self, from: Option<Address>, mail: &Mail) -> Result<(), Error> {
-        let mail = compose(from, mail).map_err(|error| Error::Invalid(error.to_string()))?;
+    pub(super) async fn send(&self, from: Option<Address>, store: &str, message: &MailMessage) -> Result<(), Error> {
+        let mail = compose(from, store, message).map_err(|error| Error::Invalid(error.to_string()))?;
         let transport = SmtpTransport::builder_dangerous(&self.host).port(self.port).timeout(Some(TIMEOUT)).build();
         let sent = spawn_blocking(move || transport.send(&mail)).await.map_err(std::io::Error::from)?;
         sent.map(drop).map_err(Error::Smtp)
     }
 }
 
-fn compose(from: Option<Address>, Mail { message, id, .. }: &Mail) -> Result<Message, Box<dyn std::error::Error>> {
+fn compose(from: Option<Address>, store: &str, message: &MailMessage) -> Result<Message, Box<dyn std::error::Error>> {
     let from = match from {
         Some(from) => from,
         None => Address::new("proffer", nix::unistd::gethostname()?.to_string_lossy())?,
     };
-    let id = format!("<{id:032x}@{}>", from.domain());
+    // All attempts have the same Message-ID, so that recipients can drop a duplicate.
+    let id = format!("<{}.{store}@{}>", message.id(), from.domain());
     let mut mail = Message::builder().message_id(Some(id)).subject(&message.subject).header(ContentType::TEXT_PLAIN);
     for name in &message.recipients {
         let address = if name.contains('@') { name.parse() } else { Address::new(name, from.domain()) };

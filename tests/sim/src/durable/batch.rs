@@ -117,7 +117,7 @@ impl World {
                 return self.kernel.note(format_args!("{index} answers request {}: {answer:?}", request.0));
             }
             // A preemption also sends a kill, and the simulated tasks have no use for signals or new limits.
-            Body::Record(_) | Body::Mail(_) | Body::Control(..) => return,
+            Body::Record(_) | Body::Mail { .. } | Body::MailLost { .. } | Body::Control(..) => return,
         };
         self.ask(index, call);
     }

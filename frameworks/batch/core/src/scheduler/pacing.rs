@@ -43,6 +43,7 @@ impl OfferPacing {
             | Input::RestoreCheck(_)
             | Input::StepFile(..)
             | Input::Archived(_)
+            | Input::Mailed(_)
             | Input::Accounted(_) => false,
         }
     }

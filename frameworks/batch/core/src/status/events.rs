@@ -49,7 +49,6 @@ impl Batch {
 
     /// Records that all tasks of a job without an array run.
     pub(crate) fn record_start(&mut self, id: ElementId, element: &Element) {
-        self.notify_start(id);
         let Some(job) = self.job(id.job).filter(|job| job.spec.array.is_none()) else { return };
         let mut hosts: Vec<&str> = element.ranks.iter().map(|rank| rank.host.as_str()).collect();
         hosts.dedup();

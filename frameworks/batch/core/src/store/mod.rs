@@ -39,6 +39,10 @@ pub(crate) enum Key {
     Node(String),
     /// The record of an attempt that its element no longer describes.
     Record(crate::accounting::RecordKey),
+    /// A mail that is neither delivered nor given up, by its number.
+    Mail(u64),
+    /// The number of the last mail that was stored.
+    LastMail,
 }
 
 impl Key {
@@ -51,6 +55,7 @@ impl Key {
                 "agent-partitions" => Some(Self::AgentPartitions),
                 "other-work" => Some(Self::OtherWork),
                 "last" => Some(Self::Last),
+                "last-mail" => Some(Self::LastMail),
                 RESTORED_KEY => Some(Self::Restored),
                 "last-restore" => Some(Self::Restore),
                 _ => None,
@@ -59,6 +64,7 @@ impl Key {
             Some(("scripts", id)) => Some(Self::Script(id.parse().ok()?)),
             Some(("shared", number)) => Some(Self::Shared(number.parse().ok()?)),
             Some(("records", key)) => Some(Self::Record(crate::accounting::RecordKey::parse(key)?)),
+            Some(("mail", number)) => Some(Self::Mail(number.parse().ok()?)),
             Some(("nodes", host)) => Some(Self::Node(host.to_owned())),
             Some(("usage", user)) => Some(Self::Usage(user.to_owned())),
             Some(("elements", rest)) => {
@@ -78,6 +84,7 @@ impl fmt::Display for Key {
             Self::AgentPartitions => f.write_str("agent-partitions"),
             Self::OtherWork => f.write_str("other-work"),
             Self::Last => f.write_str("last"),
+            Self::LastMail => f.write_str("last-mail"),
             Self::Restored => f.write_str(RESTORED_KEY),
             Self::Restore => f.write_str("last-restore"),
             Self::Job(id) => write!(f, "jobs/{id}"),
@@ -85,6 +92,7 @@ impl fmt::Display for Key {
             Self::Shared(number) => write!(f, "shared/{number}"),
             Self::Element(ElementId { job, index }) => write!(f, "elements/{job}/{index}"),
             Self::Record(key) => write!(f, "records/{key}"),
+            Self::Mail(number) => write!(f, "mail/{number}"),
             Self::Node(host) => write!(f, "nodes/{host}"),
             Self::Usage(user) => write!(f, "usage/{user}"),
         }

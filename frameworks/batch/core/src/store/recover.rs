@@ -125,6 +125,8 @@ impl Batch {
             Key::Job(id) => parts.jobs.push((id, from_slice(bytes)?, bytes.len())),
             Key::Shared(number) => self.recover_part(number, from_slice(bytes)?),
             Key::Record(key) => self.recover_record(key, from_slice(bytes)?),
+            Key::Mail(_) => self.spool.insert(from_slice(bytes)?, bytes.len()),
+            Key::LastMail => self.last_mail_number = text()?.parse()?,
             Key::Script(id) => drop(parts.scripts.insert(id, text()?.into())),
             Key::Element(id) => parts.elements.push((id, from_slice(bytes)?)),
             Key::Node(host) => drop(self.view.outages.insert(host, from_slice(bytes)?)),

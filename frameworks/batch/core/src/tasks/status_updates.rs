@@ -170,6 +170,7 @@ impl Batch {
             self.record_start(id.element, &element);
             let running_ms = Some(self.time_of(&element, status));
             self.update_element_in_view(id.element, Element { running_ms, ..element });
+            self.notify_start(id.element);
         }
         if is_found {
             self.want_step_file(id.element, 0);

@@ -2,12 +2,41 @@
 
 use crate::world::World;
 use batch_api::JobId;
-use batch_core::Command;
+use batch_core::{Command, MailLoss, MailMessage, MailResult};
 use proto_types::TaskState;
 use serde_json::{Value, json};
+use std::sync::Arc;
 
-fn world() -> World {
-    World::new(&[("a", "cpus:4;mem:4096")])
+#[derive(Default)]
+pub(crate) struct MailServer {
+    /// The answer to every mail. None: it is delivered.
+    pub(crate) failure: Option<MailResult>,
+    pub(crate) attempts: usize,
+    pub(crate) delivered: Vec<Arc<MailMessage>>,
+    /// Why the framework has given up mail.
+    pub(crate) losses: Vec<MailLoss>,
+}
+
+impl MailServer {
+    pub(crate) fn receive(&mut self, message: Arc<MailMessage>) -> MailResult {
+        self.attempts += 1;
+        if self.failure.is_none() {
+            self.delivered.push(message);
+        }
+        self.failure.unwrap_or(MailResult::Delivered)
+    }
+}
+
+pub(crate) fn world() -> World {
+    let mut world = World::new(&[("a", "cpus:4;mem:4096")]);
+    world.config.sends_mail = true;
+    restart(&mut world);
+    world
+}
+
+pub(crate) fn restart(world: &mut World) {
+    world.crash();
+    world.settle();
 }
 
 fn submit(world: &mut World, types: &str, mut spec: Value) -> JobId {
@@ -17,9 +46,9 @@ fn submit(world: &mut World, types: &str, mut spec: Value) -> JobId {
 }
 
 /// The job and the event of each new mail.
-fn sent(world: &mut World) -> Vec<String> {
+pub(crate) fn sent(world: &mut World) -> Vec<String> {
     let short = |subject: &str| subject.split(',').next().unwrap().replace("Slurm Job_id=", "").replace(" Name=x", "");
-    world.mail.drain(..).map(|message| short(&message.subject)).collect()
+    world.mail.delivered.drain(..).map(|message| short(&message.subject)).collect()
 }
 
 fn fail(world: &mut World) {
@@ -40,7 +69,7 @@ fn each_event_causes_one_mail_also_across_leaders() {
     fail(&mut world);
     world.crash();
     world.pass(1);
-    let [message] = &world.mail[..] else { panic!("{:?}", world.mail) };
+    let [message] = &world.mail.delivered[..] else { panic!("{:?}", world.mail.delivered) };
     assert_eq!(message.subject, "Slurm Job_id=1 Name=x Failed, Run time 00:00:05, FAILED, ExitCode 3");
     assert_eq!(message.recipients, ["ann"]);
 }
@@ -51,8 +80,6 @@ fn only_the_chosen_events_cause_mail() {
     submit(&mut world, "FAIL", json!({}));
     let second = submit(&mut world, "END", json!({}));
     submit(&mut world, "INVALID_DEPEND", json!({ "dependency": format!("afternotok:{second}") }));
-    let note = world.view().unused_options(&world.job(second).spec);
-    assert!(note.is_some_and(|note| note.ends_with("--mail-type")), "this world has no mail program");
     world.finish_all();
     assert_eq!(sent(&mut world), ["2 Ended", "3 Invalid dependency"]);
 }
@@ -75,7 +102,7 @@ fn a_job_is_warned_before_its_time_limit() {
     let mut world = world();
     submit(&mut world, "TIME_LIMIT_50,TIME_LIMIT_90,TIME_LIMIT", json!({ "time_limit_seconds": 100 }));
     world.pass(49);
-    assert!(world.mail.is_empty());
+    assert!(world.mail.delivered.is_empty());
     world.pass(10);
     assert_eq!(sent(&mut world), ["1 Reached 50% of time limit"]);
     world.crash();
@@ -88,9 +115,9 @@ fn a_name_begins_no_line_and_an_owner_is_no_option() {
     let mut world = world();
     let mut spec = json!({ "command": ["x"], "name": "~!id $(id)", "mail": { "types": ["BEGIN"] } });
     world.submit("-oX", &spec.to_string());
-    assert!(world.mail.is_empty());
+    assert!(world.mail.delivered.is_empty());
     world.submit("ann", &spec.to_string());
-    let message = world.mail.remove(0);
+    let message = world.mail.delivered.remove(0);
     assert!(message.body.contains("\nName: ~!id $(id)\n") && !message.body.contains("\n~"), "{}", message.body);
     spec["mail"]["user"] = json!("|id");
     let spec = serde_json::from_value(spec).unwrap();

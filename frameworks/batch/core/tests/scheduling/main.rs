@@ -15,6 +15,7 @@ mod holds;
 mod hostnames;
 mod limits;
 mod mail;
+mod mail_spool;
 mod maintenance;
 mod nodes;
 mod order;

@@ -87,7 +87,7 @@ pub(crate) struct World {
     pub(crate) now: Now,
     /// What was recorded for the history.
     pub(crate) events: Vec<Event>,
-    pub(crate) mail: Vec<batch_core::MailMessage>,
+    pub(crate) mail: crate::mail::MailServer,
     /// What was sent to executors.
     pub(crate) controls: Vec<batch_api::TaskControl>,
     pub(crate) loses_controls: bool,
@@ -132,7 +132,7 @@ impl World {
             tasks: BTreeMap::new(),
             now,
             events: Vec::new(),
-            mail: Vec::new(),
+            mail: Default::default(),
             controls: Vec::new(),
             loses_controls: false,
             ignores_kills: false,
@@ -285,7 +285,8 @@ impl World {
                     }
                 }
             }
-            Body::Mail(message) => self.mail.push(*message),
+            Body::Mail { message, .. } => self.told.push_back(Input::Mailed(self.mail.receive(message))),
+            Body::MailLost { why, .. } => self.mail.losses.push(why),
             Body::Record(event) => self.events.push(*event),
             Body::Reply(request, answer) => drop(self.answers.insert(request, answer)),
         }
