@@ -21,7 +21,7 @@ use axum::{
 };
 use batch_api::JobId;
 use batch_core::{Caller, Job, View};
-use framework_durable::{Problems, now};
+use framework_durable::Problems;
 use proffer_proto::v1;
 use proffer_server::gate::{Need, Route};
 use proto_types::{problem::Problem, subject::Subject};
