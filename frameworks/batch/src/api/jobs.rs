@@ -224,61 +224,85 @@ pub(super) fn job_ahead(view: &View, caller: &Caller, job: &Job) -> Option<Strin
     Some(if caller.sees(view, first) { format!("job {}", first.id) } else { "another job".to_owned() })
 }
 
-/// Why a job waits. If it waits for resources, the job ahead of it or the master's numbers follow.
+/// Why a job waits. If it waits for resources, the master's numbers and the job ahead of it follow.
 pub(super) async fn why_with_numbers(
     term: &Term,
     view: &View,
     caller: &Caller,
-    user: &Identity,
+    identity: &Identity,
     id: JobId,
     why: &str,
 ) -> String {
     let Some(numbers) = explain(term, view, id).await else { return why.to_owned() };
-    // The master does not know the order of the queue.
-    if numbers.code != IMPOSSIBLE
-        && let Some(first) = view.jobs.get(&id).and_then(|job| job_ahead(view, caller, job))
-    {
-        return format!(
-            "{why}: resources are kept for {first}; this job can only use them if its time limit ends before that job starts"
-        );
+    if numbers.code == IMPOSSIBLE {
+        return format!("{why}: {}", numbers.text);
     }
-    let demand = if numbers.code == IMPOSSIBLE { None } else { explain_demand(term, view, user, id).await };
+    let ahead = view.jobs.get(&id).and_then(|job| job_ahead(view, caller, job));
+    let mut reasons = Vec::new();
+    // The master does not know the order of the queue, so it cannot say why a job that fits has to wait for another.
+    if ahead.is_none() || !numbers.has_free_resources() {
+        reasons.extend(masters_reason(term, view, identity, id, numbers).await);
+    }
+    if let Some(first) = ahead {
+        reasons.push(format!(
+            "resources are kept for {first}; this job can only use them if its time limit ends before that job starts"
+        ));
+    }
+    if reasons.is_empty() { why.to_owned() } else { format!("{why}: {}", reasons.join("; ")) }
+}
+
+/// Combines the master's numbers for one task with what it says of the job's demand.
+async fn masters_reason(
+    term: &Term,
+    view: &View,
+    identity: &Identity,
+    id: JobId,
+    numbers: Explanation,
+) -> Option<String> {
+    let demand = explain_demand(term, view, identity, id).await;
     let is_gang = view.jobs.get(&id).is_some_and(|job| job.spec.is_gang());
-    // For a single task, the queue's own reason covers the room that other jobs hold.
-    let demand = demand.filter(|one| one.held_by_others || one.withheld || (is_gang && !one.room.is_empty()));
-    let text = match demand.map(|demand| demand.room) {
-        // Room for one task says nothing about a gang, or about a job with constraints.
-        Some(line) if is_gang || [FITS, GUARANTEED].contains(&numbers.code.as_str()) => line,
-        Some(line) => format!("{}; {line}", numbers.text),
-        None if is_gang && numbers.code != IMPOSSIBLE => return why.to_owned(),
-        None => numbers.text,
-    };
-    format!("{why}: {text}")
+    // For a single task, the queue's own reason covers the resources that other jobs hold.
+    let demand =
+        demand.filter(|demand| demand.held_by_others || demand.withheld || (is_gang && !demand.room.is_empty()));
+    match demand.map(|demand| demand.room) {
+        // Free resources for one task say nothing about a gang, or about a job with constraints.
+        Some(line) if is_gang || numbers.has_free_resources() => Some(line),
+        Some(line) => Some(format!("{}; {line}", numbers.text)),
+        None if is_gang => None,
+        None => Some(numbers.text),
+    }
 }
 
 async fn explain_demand(term: &Term, view: &View, user: &Identity, id: JobId) -> Option<DemandExplanation> {
     term.explainer(user)?.waiting(view.demand_of(view.jobs.get(&id)?)?).await
 }
 
-/// The master's explanation, with numbers of agents.
-struct MasterExplanation {
+/// Why no agent takes a job, with numbers of agents. It has one of the master's codes.
+struct Explanation {
     text: String,
     code: String,
 }
 
+impl Explanation {
+    /// Whether some agent has enough free resources for one task.
+    fn has_free_resources(&self) -> bool {
+        [FITS, GUARANTEED].contains(&self.code.as_str())
+    }
+}
+
 /// Why no agent takes a job that only waits for free resources.
-async fn explain(term: &Term, view: &View, id: JobId) -> Option<MasterExplanation> {
+async fn explain(term: &Term, view: &View, id: JobId) -> Option<Explanation> {
     let lacks_room = |job: &Job| job.may_start(now().wall.0) && view.held_by_policy(job, now().wall.0).is_none();
     let job = view.jobs.get(&id).filter(|job| view.subscribed && lacks_room(job))?;
     // The framework's own verdict comes first, because the master only judges one task, without the job's constraints.
     if let Some(text) = shortage(term, view, job).await {
-        return Some(MasterExplanation { text, code: IMPOSSIBLE.to_owned() });
+        return Some(Explanation { text, code: IMPOSSIBLE.to_owned() });
     }
     let subject = Subject::Shape { resources: job.spec.least_resources(), role: None };
     let explanation = term.framework().explain(subject).await.ok()?;
     // The master lists the most important reason first.
     let reason = explanation.reasons.into_iter().next()?;
-    Some(MasterExplanation { text: reason.message, code: reason.code.into_owned() })
+    Some(Explanation { text: reason.message, code: reason.code.into_owned() })
 }
 
 pub(super) async fn read_spec(term: &Term, caller: &Identified, body: Body) -> Result<Spec, Failure> {
