@@ -61,21 +61,22 @@ impl Error {
     fn is_temporary(&self) -> bool {
         match self {
             Self::Smtp(error) => !error.is_permanent() && !error.is_client(),
-            Self::Failed(status) => status.code() == Some(EX_TEMPFAIL),
+            // A program has no exit code if a signal has ended it, as systemd does when it stops the framework's unit.
+            Self::Failed(status) => status.code().is_none_or(|code| code == EX_TEMPFAIL),
             Self::Run(_) | Self::Late | Self::Invalid(_) => false,
         }
     }
 }
 
 pub(crate) struct Mailer {
-    courier: Arc<Courier>,
+    transport: Arc<Transport>,
     inbox: Inbox<Message>,
     /// Why the last mail was given up, if none was sent since.
     last_loss: Option<MailLoss>,
 }
 
 /// What an attempt needs besides the mail.
-struct Courier {
+struct Transport {
     options: MailOptions,
     /// The id of the framework's store. It keeps the Message-IDs of different clusters apart.
     store: String,
@@ -101,17 +102,17 @@ fn warn_about(program: &Path) {
 impl Mailer {
     pub(crate) fn new(options: &MailOptions, store: &str, inbox: Inbox<Message>) -> Self {
         options.mail_program.as_deref().into_iter().for_each(warn_about);
-        let courier = Courier { options: options.clone(), store: store.to_owned() };
-        Self { courier: Arc::new(courier), inbox, last_loss: None }
+        let transport = Transport { options: options.clone(), store: store.to_owned() };
+        Self { transport: Arc::new(transport), inbox, last_loss: None }
     }
 
     /// Makes one attempt in the background.
     pub(crate) fn send(&mut self, message: Arc<MailMessage>, is_retry: bool) {
         self.last_loss = None;
-        let courier = Arc::clone(&self.courier);
+        let transport = Arc::clone(&self.transport);
         let inbox = self.inbox.clone();
         tokio::spawn(async move {
-            let result = courier.attempt(&message, is_retry).await;
+            let result = transport.attempt(&message, is_retry).await;
             inbox.put(Message::Input(Input::Mailed(result))).await;
         });
     }
@@ -127,7 +128,7 @@ impl Mailer {
     }
 }
 
-impl Courier {
+impl Transport {
     async fn attempt(&self, message: &MailMessage, is_retry: bool) -> MailResult {
         let Err(error) = self.deliver(message).await else { return MailResult::Delivered };
         let subject = &message.subject;
@@ -201,12 +202,12 @@ mod tests {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
         let mail_server = server.local_addr().unwrap().to_string().parse().ok();
         let options = MailOptions { mail_program: None, mail_server, mail_from: "jobs@site.test".parse().ok() };
-        let courier = Courier { options, store: "store".to_owned() };
+        let transport = Transport { options, store: "store".to_owned() };
         let recipients = vec!["ann".to_owned()];
         let message = MailMessage { number: 7, written_ms: 1000, recipients, ..MailMessage::default() };
         let received = std::thread::spawn(move || [550, 451, 250].map(|code| receive(&server, code)));
         for wanted in [MailResult::Failed, MailResult::Deferred, MailResult::Delivered] {
-            assert_eq!(courier.attempt(&message, false).await, wanted);
+            assert_eq!(transport.attempt(&message, false).await, wanted);
         }
         assert_eq!(received.join().unwrap(), ["<1000.7.store@site.test>"; 3]);
     }
