@@ -5,7 +5,7 @@ use super::{
     exec_warnings::ExecWarnings,
     front::{Front, Refusal},
     push,
-    runs::Part,
+    runs::RunRequest,
 };
 use anyhow::Result;
 use axum::{
@@ -83,12 +83,12 @@ async fn answer(
     upgraded: &mut JoinSet<()>,
     request: Request<Body>,
 ) -> Response<Body> {
-    let part = Part::of(&shared.runs, without_version(request.uri().path()), &request);
+    let run_request = RunRequest::of(&shared.runs, without_version(request.uri().path()), &request);
     let (sender, complete) = oneshot::channel();
     let passed = Box::pin(pass_on(front, shared, upgraded, request, sender)).await;
     let response = passed.unwrap_or_else(|error| failure(&error));
-    match part {
-        Some(part) => part.finish(&shared.runs, response, complete),
+    match run_request {
+        Some(run_request) => run_request.finish(&shared.runs, response, complete),
         None => response,
     }
 }

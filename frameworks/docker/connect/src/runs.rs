@@ -3,26 +3,21 @@
 //! The front does the same, but cannot know whether the output that it has sent has arrived here.
 
 use axum::{
-    body::{Body, to_bytes},
+    body::Body,
     http::{Method, Request, Response, StatusCode, header},
 };
 use docker_relay::runs::{Run, Runs, Step};
-use futures::stream;
-use std::convert::Infallible;
 use tokio::sync::oneshot;
 
-/// The answer to `wait` only has an exit code and a message.
-const ANSWER_BYTES_MAX: usize = 1 << 20;
-
-/// The part that a request has in a run.
-pub(super) enum Part {
+/// A request that belongs to a run.
+pub(super) enum RunRequest {
     /// It has the container's id.
     Attach(String),
     Wait(Run),
     Start(Run),
 }
 
-impl Part {
+impl RunRequest {
     /// Call this before the request is passed on. `path` has no version.
     pub(super) fn of(runs: &Runs, path: &str, request: &Request<Body>) -> Option<Self> {
         let (container, action) = path.strip_prefix("/containers/")?.rsplit_once('/')?;
@@ -44,17 +39,10 @@ impl Part {
         let status = response.status();
         match self {
             Self::Attach(container) if status == StatusCode::SWITCHING_PROTOCOLS => runs.attach(&container, complete),
-            Self::Wait(run) if status.is_success() => return response.map(|body| after_output(run, body)),
-            Self::Start(run) if status.is_client_error() || status.is_server_error() => run.start_failed(),
+            Self::Wait(run) if status.is_success() => return response.map(|body| run.hold(body)),
+            Self::Start(run) => run.on_start(status),
             _ => {}
         }
         response
     }
-}
-
-fn after_output(run: Run, body: Body) -> Body {
-    Body::from_stream(stream::once(async move {
-        let received = to_bytes(body, ANSWER_BYTES_MAX).await.ok();
-        Ok::<_, Infallible>(run.answer(received).await)
-    }))
 }

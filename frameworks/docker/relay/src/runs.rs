@@ -4,15 +4,24 @@
 //! container. Once they have the code, they ignore any error of the stream, and a terminal's stream cannot carry one
 //! anyway. So they get the code last. If this process dies before that, their request for the code fails.
 
+use axum::{
+    body::{Body, to_bytes},
+    http::StatusCode,
+};
 use bytes::Bytes;
+use futures::stream;
 use std::{
     collections::HashMap,
+    convert::Infallible,
     sync::{Mutex, MutexGuard, PoisonError},
 };
 use tokio::sync::{oneshot, watch};
 
 /// With more streams than this, those that have ended are forgotten.
 const REMEMBERED_MAX: usize = 1000;
+
+/// The answer to `wait` only has an exit code and a message.
+const ANSWER_BYTES_MAX: usize = 1 << 20;
 
 /// The answer to `wait` that replaces the exit code. Docker's commands print its message and fail.
 const INCOMPLETE: &str = concat!(
@@ -101,6 +110,21 @@ impl Runs {
 }
 
 impl Run {
+    /// Records the status of the answer to `start`. 304 is no error, because it means that the container runs already.
+    pub fn on_start(&self, status: StatusCode) {
+        if status.is_client_error() || status.is_server_error() {
+            self.start_failed();
+        }
+    }
+
+    /// Holds back the body of the answer to `wait` until the output has ended.
+    pub fn hold(self, body: Body) -> Body {
+        Body::from_stream(stream::once(async move {
+            let received = to_bytes(body, ANSWER_BYTES_MAX).await.ok();
+            Ok::<_, Infallible>(self.answer(received).await)
+        }))
+    }
+
     /// No output will come. The stream may stay open while `docker run --rm` waits for the container's removal.
     pub fn start_failed(&self) {
         self.0.send_replace(Output::Complete);
@@ -108,7 +132,7 @@ impl Run {
 
     /// Waits for the end of the output, and returns the body that answers `wait`. `received` is the server's body, or
     /// `None` if that was cut.
-    pub async fn answer(self, received: Option<Bytes>) -> Bytes {
+    async fn answer(self, received: Option<Bytes>) -> Bytes {
         match received {
             Some(body) if self.is_complete().await => body,
             _ => Bytes::from_static(INCOMPLETE.as_bytes()),

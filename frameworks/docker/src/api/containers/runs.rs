@@ -2,19 +2,9 @@
 
 use super::{lifecycle, pass, pass_watched, user_agent};
 use crate::api::{Call, Failure};
-use axum::{
-    body::{Body, to_bytes},
-    extract::Request,
-    http::StatusCode,
-    response::Response,
-};
+use axum::{extract::Request, http::StatusCode, response::Response};
 use docker_relay::runs::Step;
-use futures::stream;
-use std::convert::Infallible;
 use tokio::sync::oneshot;
-
-/// The answer to `wait` only has an exit code and a message.
-const ANSWER_BYTES_MAX: usize = 1 << 20;
 
 pub(crate) async fn attach(call: Call, request: Request) -> Result<Response, Failure> {
     let key = run_key(&call, &request);
@@ -31,28 +21,18 @@ pub(crate) async fn wait(call: Call, request: Request) -> Result<Response, Failu
     let run = run_key(&call, &request).and_then(|key| call.term.runs.find(&key));
     let response = pass(call, request).await?;
     let Some(run) = run.filter(|_| response.status().is_success()) else { return Ok(response) };
-    let (head, body) = response.into_parts();
-    let answer = async move {
-        let received = to_bytes(body, ANSWER_BYTES_MAX).await.ok();
-        Ok::<_, Infallible>(run.answer(received).await)
-    };
-    Ok(Response::from_parts(head, Body::from_stream(stream::once(answer))))
+    Ok(response.map(|body| run.hold(body)))
 }
 
 pub(crate) async fn start(call: Call, request: Request) -> Result<Response, Failure> {
     let run = run_key(&call, &request).and_then(|key| call.term.runs.start(&key));
     let started = lifecycle::start(call, request).await;
-    if let Some(run) = run
-        && !started.as_ref().is_ok_and(has_started)
-    {
-        run.start_failed();
+    match (run, &started) {
+        (Some(run), Ok(response)) => run.on_start(response.status()),
+        (Some(run), Err(_)) => run.start_failed(),
+        (None, _) => {}
     }
     started
-}
-
-/// The status 304 means that the container was running already.
-fn has_started(response: &Response) -> bool {
-    response.status().is_success() || response.status() == StatusCode::NOT_MODIFIED
 }
 
 /// `None` if the request is not part of a run. The key needs no lookup, because a `start` must find its run even if the
