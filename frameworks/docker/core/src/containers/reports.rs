@@ -147,10 +147,14 @@ impl Pool {
     }
 
     fn adopt(&mut self, agent: &AgentId, record: LabelRecord, mut reported: ReportedContainer) -> Arc<Container> {
+        let mut removed_networks = BTreeMap::new();
         for (id, name, is_overlay) in &record.networks {
             if let Some(network) = self.view.networks.get(id).cloned() {
                 self.pin_network(network, agent);
-            } else if !self.view.network_names.contains_key(name) {
+            } else if self.view.network_names.contains_key(name) {
+                // Another network has the name, so the one in the container's label was removed.
+                removed_networks.insert(id.clone(), name.clone());
+            } else {
                 self.put_network(Network {
                     id: id.clone(),
                     name: name.clone(),
@@ -183,7 +187,7 @@ impl Pool {
             gpus: record.gpus,
             ports: record.ports,
             networks: record.networks.into_iter().map(|(id, ..)| id).collect(),
-            removed_networks: BTreeMap::new(),
+            removed_networks,
             volumes: record.volumes,
             auto_remove: record.auto_remove,
             has_restart_policy: record.has_restart_policy,

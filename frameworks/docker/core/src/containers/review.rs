@@ -98,7 +98,7 @@ impl Pool {
             return container.resumes && !container.state.runs();
         }
         self.set_resumes(key, false);
-        let has_networks = container.networks.iter().all(|id| self.view.networks.contains_key(id));
+        let has_networks = self.check_networks_exist(container).is_ok();
         if !container.is_active()
             && container.has_restart_policy
             && has_networks

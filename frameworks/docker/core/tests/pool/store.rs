@@ -4,7 +4,7 @@ use crate::{
     placement::{create_network, volume},
     world::{World, container},
 };
-use docker_front_core::{Placement, Pool, PortRequest, Protocol};
+use docker_front_core::{Command, Placement, Pool, PortRequest, Protocol};
 use durable_core::Machine;
 use proptest::prelude::*;
 use proto_types::TaskState;
@@ -72,6 +72,22 @@ fn the_stored_form_stays_readable() {
     let view = Pool::recover(world.config, objects, world.now).unwrap().view();
     assert!(view.container("ann", "node1/web").is_ok() && view.network("ann", "shop").is_ok());
     assert_eq!((view.pool(), view.volumes.len()), ("cluster/1", 1));
+}
+
+#[test]
+fn an_adopted_container_knows_the_name_of_its_removed_network() {
+    let mut world = World::new();
+    let first = create_network(&mut world, "shop", false);
+    let web = world.create(Placement { networks: vec!["shop".to_owned()], ..container("web", 100) }).unwrap();
+    world.ask(Command::RemoveNetwork(first.clone())).unwrap();
+    create_network(&mut world, "shop", false);
+    world.pass(1);
+    world.store.retain(|key, _| !key.contains(&web.key.0));
+    world.store.insert(durable_core::RESTORED_KEY.to_owned(), b"1".to_vec());
+    world.restart_front();
+    world.pass(200);
+    assert!(world.recorded().contains(&"container_adopted"));
+    assert_eq!(world.view().containers[&web.key].removed_networks[&first], "shop");
 }
 
 #[test]

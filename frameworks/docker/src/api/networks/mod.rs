@@ -209,9 +209,10 @@ async fn builtin(call: &Call) -> Vec<Value> {
     found.into_iter().flatten().flatten().map(without_others).collect()
 }
 
-/// Whether one of its containers runs, or is being created or started.
+/// Whether one of its containers runs, is being created or started, or waits to start again after a drain.
 fn is_used(view: &View, network: &Network) -> bool {
-    view.network_users(&network.id).any(|container| container.is_active() || container.id.is_empty())
+    view.network_users(&network.id)
+        .any(|container| container.is_active() || container.id.is_empty() || container.resumes)
 }
 
 fn listed(call: &Call) -> Vec<Listed> {
