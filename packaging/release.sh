@@ -16,6 +16,8 @@ steps=(
     lint tests packages oldest_python mixed_versions upgrade docker_engines soak sequences operations long_run systemd
     slurm crates cargo_install other_systems fresh_debian
 )
+# These steps check the files that the step `packages` has built.
+steps_with_packages=(oldest_python mixed_versions upgrade operations long_run systemd slurm)
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 logs=$target/release-checks
 commit=$(git rev-parse HEAD)
@@ -23,6 +25,12 @@ export PROFFER_TEST_REQUIRE_ALL=1
 
 say() {
     echo "packaging/release.sh: $1" >&2
+}
+
+# A step only counts for the commit if the checkout is still that commit when the step ends.
+check_checkout() {
+    [ "$(git rev-parse HEAD)" = "$commit" ] || { say "the checkout has moved to another commit" && return 1; }
+    [ -z "$(git status --porcelain)" ] || { say "the checkout has changes, so others could not check the result; commit them" && return 1; }
 }
 
 # The checks after `packages` run the binary that users get.
@@ -41,7 +49,12 @@ suite() {
 step_lint() { tests/lint.sh; }
 step_tests() { tests/run.sh && tests/run.sh --all; }
 # Each build empties target/packages, so the packages of another build never have this mark.
-step_packages() { packaging/build.sh && echo "$commit" >target/packages/.commit && tests/packaging/run.sh; }
+step_packages() {
+    forget "${steps_with_packages[@]}"
+    packaging/build.sh
+    echo "$commit" >target/packages/.commit
+    tests/packaging/run.sh
+}
 step_oldest_python() { binary=$(packaged) && PROFFER_TEST_BINARY=$binary tests/python.sh oldest; }
 step_mixed_versions() { suite faults::versions --features e2e/past-releases; }
 # The previous release builds its own package, because its units differ.
@@ -77,9 +90,9 @@ esac
 for step; do
     declare -F "step_$step" >/dev/null || { say "unknown step $step; see packaging/release.sh --list" && exit 2; }
 done
-[ -z "$(git status --porcelain)" ] || { say "the checkout has changes, so others could not check the result; commit them" && exit 2; }
+check_checkout || exit 2
 
 tests/install.sh --release
 # Another build may have replaced the packages since their step.
-packaged &>/dev/null || rm -f "$logs/packages.passed"
+packaged &>/dev/null || forget packages "${steps_with_packages[@]}"
 run_steps "$@"

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Runs the steps of packaging/release.sh, and records the commit at which each has passed.
-# The caller sets `steps`, `logs` and `commit`, and defines `say` and a function `step_NAME` for each step.
+# The caller sets `steps`, `logs` and `commit`, and defines `say`, `check_checkout` and a function `step_NAME` for each step.
 # shellcheck disable=SC2154
 
 has_passed() {
@@ -15,25 +15,39 @@ steps_left() {
     done
 }
 
+forget() {
+    local step
+    for step; do
+        rm -f "$logs/$step.passed"
+    done
+}
+
 # The record goes first, so that an interrupted step does not count as passed.
 run_step() {
-    local step=$1 start=$SECONDS status
+    local step=$1 start=$SECONDS status=0
     mkdir -p "$logs"
-    rm -f "$logs/$step.passed"
-    # In a condition, a shell would go on after a failed command of the step.
-    set +e
-    (set -e; "step_$step") >"$logs/$step.log" 2>&1
-    status=$?
-    set -e
+    forget "$step"
+    # With job control, the step gets a process group, through which an interruption ends all its programs.
+    set -m
+    ("step_$step"; check_checkout) >"$logs/$step.log" 2>&1 </dev/null &
+    set +m
+    wait $! || status=$?
     [ $status != 0 ] || echo "$commit" >"$logs/$step.passed"
     say "$step ended with $status after $((SECONDS - start)) s"
+}
+
+interrupt() {
+    kill -TERM -- "-$!" 2>/dev/null || true
+    wait
+    say "interrupted. Run it again to continue"
+    exit 130
 }
 
 # run_steps [STEP...]: runs these steps, or else all that are left. Exits with 1 if one of them fails.
 run_steps() {
     local step selected=("$@") failed=() left
     [ $# -gt 0 ] || mapfile -t selected < <(steps_left)
-    trap 'say "interrupted. Run it again to continue" && exit 130' INT TERM
+    trap interrupt INT TERM HUP
     for step in "${selected[@]}"; do
         run_step "$step"
         has_passed "$step" || failed+=("$step")

@@ -13,6 +13,7 @@ install /dev/stdin release <<END
 set -euo pipefail
 steps=(first second third) logs=logs commit=\$COMMIT
 say() { echo "\$1"; }
+check_checkout() { [ ! -e changed ]; }
 step_first() { echo first >>ran; }
 step_second() { source ./second; echo second >>ran; }
 step_third() { echo third >>ran; }
@@ -38,9 +39,11 @@ check "it runs alone" ran third
 
 export COMMIT=2
 check "another commit has all steps left" prints 'left for commit 2: second third$' ./release first
-echo 'kill $$; exit 1' >second
+echo 'kill $$; sleep 600' >second
 check "an interrupted run fails" fails ./release
-check "it starts no further step" ran ""
+check "it ends the step, and starts no further one" ran ""
 echo true >second
 check "the next run continues" prints 'has passed all steps' ./release
 check "it begins with the interrupted step" ran "second third"
+touch changed
+check "a step fails if the checkout has changed meanwhile" fails ./release first
