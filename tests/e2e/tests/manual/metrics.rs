@@ -19,7 +19,7 @@ use std::{
 
 const INTRODUCTION: &str = "# Metrics
 
-Every server has these metrics at `/metrics`. [Monitoring](../operate/monitoring.md) shows how to collect them. \
+Every server has these metrics at `/metrics`. [Health and alerts](../operate/monitoring.md) shows how to collect them. \
 A test generates this page from a running cluster.
 ";
 
