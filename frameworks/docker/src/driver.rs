@@ -1,6 +1,6 @@
 //! The front's part of the driver: inputs for the core, and what its actions mean.
 
-use crate::term::Term;
+use crate::{engines::Engines, term::Term};
 use axum::http::Method;
 use docker_front_core::{Action, Answer, Command, Event, Input, Pool, Refusal, RequestId};
 use framework_durable::{DurableCore, Requests, Shell};
@@ -30,6 +30,18 @@ pub(crate) struct DockerShell {
     requests: Requests<Reply>,
 }
 
+/// Logs a failure, and returns whether the engine has answered.
+async fn call_engine(engines: &Engines, agent: &AgentId, method: Method, path: &str) -> bool {
+    let result = engines.call(agent, method, path, None).await;
+    let why = match &result {
+        Ok(reply) if reply.status.is_server_error() => reply.message(),
+        Ok(_) => return true,
+        Err(error) => error.to_string(),
+    };
+    tracing::warn!(%agent, path, why, "cannot start, stop or remove a container");
+    result.is_ok()
+}
+
 impl DockerShell {
     pub(crate) fn new(term: Arc<Term>) -> Self {
         Self { term, requests: Requests::default() }
@@ -38,13 +50,18 @@ impl DockerShell {
     /// Nobody needs the answer, because the core sees the result in a report, or asks again.
     fn tell_engine(&self, agent: AgentId, method: Method, path: String) {
         let engines = self.term.engines.clone();
+        let call = async move { call_engine(&engines, &agent, method, &path).await };
+        tokio::spawn(self.term.over().run_until_cancelled_owned(call));
+    }
+
+    fn start_container(&self, agent: AgentId, id: String) {
+        let term = Arc::clone(&self.term);
         tokio::spawn(self.term.over().run_until_cancelled_owned(async move {
-            let why = match engines.call(&agent, method, &path, None).await {
-                Ok(reply) if reply.status.is_server_error() => reply.message(),
-                Ok(_) => return,
-                Err(error) => error.to_string(),
-            };
-            tracing::warn!(%agent, path, why, "cannot start, stop or remove a container");
+            let path = format!("/containers/{id}/start");
+            if call_engine(&term.engines, &agent, Method::POST, &path).await {
+                // The only error is the end of the term. The next leader then sees whether the container runs.
+                let _ = term.ask(Command::StartAnswered(id)).await;
+            }
         }));
     }
 
@@ -87,9 +104,7 @@ impl Shell for DockerShell {
             Action::SetDemands(demands) => context.set_demands(demands),
             Action::Reconcile(queries) => context.reconcile(queries),
             Action::StopContainer(agent, id) => self.tell_engine(agent, Method::POST, format!("/containers/{id}/stop")),
-            Action::StartContainer(agent, id) => {
-                self.tell_engine(agent, Method::POST, format!("/containers/{id}/start"))
-            }
+            Action::StartContainer(agent, id) => self.start_container(agent, id),
             Action::RemoveContainer(agent, id) => {
                 self.tell_engine(agent, Method::DELETE, format!("/containers/{id}?force=1&v=1"));
             }

@@ -20,7 +20,8 @@ pub enum Action {
     Reconcile(Vec<Query>),
     /// Stop the container with this id at the agent's engine. The core repeats the action until it sees the result.
     StopContainer(AgentId, String),
-    /// Start the container with this id at the agent's engine. The core does not repeat the action.
+    /// Start the container with this id at the agent's engine. The core repeats the action until the container
+    /// runs, or until it gets [`crate::Command::StartAnswered`].
     StartContainer(AgentId, String),
     /// Remove the container with `force`, and its anonymous volumes too. The core repeats the action until it sees the
     /// result.

@@ -71,6 +71,7 @@ impl Pool {
             Command::Created { key, id } => self.created(&key, id)?,
             Command::Abandon(key) => self.abandon(&key),
             Command::StartFailed(key) => self.start_failed(&key),
+            Command::StartAnswered(id) => self.on_start_answered(&id),
             Command::StayStopped(key) => self.set_resumes(&key, false),
             Command::Removed(key) => self.forget_removed(&key),
             Command::Rename { key, name } => self.rename(&key, &name)?,

@@ -53,6 +53,8 @@ pub enum Command {
     Start(Key),
     /// The engine did not start the container. The core frees its ports and its claim, unless the container is running.
     StartFailed(Key),
+    /// The engine has answered [`crate::Action::StartContainer`] for this id, with success or with a refusal.
+    StartAnswered(String),
     /// The owner has stopped a container that a drain had already stopped. The container no longer starts again by
     /// itself.
     StayStopped(Key),

@@ -80,7 +80,8 @@ pub(crate) struct Progress {
     /// When the kill of its claim is repeated.
     pub(crate) kill_at: Monotonic,
     unclaimed_since: Option<Monotonic>,
-    /// When the last request to stop it, or to remove it, is repeated.
+    /// When the core's last request to start, stop or remove the container is repeated.
+    start_at: Option<Monotonic>,
     stop_at: Option<Monotonic>,
     remove_at: Option<Monotonic>,
     /// The same for a correction of `is_interrupted`.

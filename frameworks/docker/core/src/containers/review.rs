@@ -12,6 +12,11 @@ fn gpus_unclaimed_max(container: &Container) -> Duration {
     Duration::from_secs(if container.has_restart_policy { 10 } else { 60 })
 }
 
+/// Whether the container should start again by itself, and has a claim for that.
+fn is_ready_to_resume(container: &Container) -> bool {
+    container.resumes && container.claim.as_ref().is_some_and(|claim| claim.state == ClaimState::Held)
+}
+
 /// Checks deadlines, and remembers the earliest one that is still ahead.
 struct Deadlines {
     now: Monotonic,
@@ -73,7 +78,10 @@ impl Pool {
         }
         self.review_kept_place(container, deadlines);
         let needs_adoption = self.review_unclaimed(container, is_current, deadlines);
-        let resumes = is_current && self.review_resumption(container);
+        if !is_ready_to_resume(container) {
+            self.progress(key).start_at = None;
+        }
+        let resumes = is_current && self.review_resumption(container, deadlines);
         let progress = self.progress(key);
         let is_replacing = container.replaces.is_some() && !deadlines.has_passed(progress.hold_until);
         let wants_claim = container.claim.is_none() && (has_starts || needs_adoption || is_replacing || resumes);
@@ -92,18 +100,19 @@ impl Pool {
     }
 
     /// Starts a container that the front or a drain has stopped, once it has a claim. Returns whether it still needs one.
-    fn review_resumption(&mut self, container: &Container) -> bool {
+    ///
+    /// A request can be lost, so `resumes` stays set until the container runs or the engine has answered.
+    fn review_resumption(&mut self, container: &Container, deadlines: &mut Deadlines) -> bool {
         let key = &container.key;
-        if !container.resumes || container.claim.as_ref().is_none_or(|claim| claim.state != ClaimState::Held) {
+        if !is_ready_to_resume(container) {
             return container.resumes && !container.state.runs();
         }
-        self.set_resumes(key, false);
-        let has_networks = self.check_networks_exist(container).is_ok();
-        if !container.is_active()
-            && container.has_restart_policy
-            && has_networks
-            && self.taken_port(container).is_none()
-        {
+        let can_start = container.has_restart_policy
+            && self.check_networks_exist(container).is_ok()
+            && self.taken_port(container).is_none();
+        if container.state.runs() || !can_start {
+            self.set_resumes(key, false);
+        } else if deadlines.repeats(&mut self.progress(key).start_at) {
             let until = self.now.monotonic + START_WITHIN;
             let progress = self.progress(key);
             progress.starting_until = until;
@@ -112,6 +121,15 @@ impl Pool {
             self.outbox.push(Action::StartContainer(container.agent.clone(), container.id.clone()));
         }
         false
+    }
+
+    /// The container may have run and ended between two reports, so the answer also ends the attempts.
+    pub(crate) fn on_start_answered(&mut self, id: &str) {
+        let Some(key) = self.view.container_by_id(id).map(|container| container.key.clone()) else { return };
+        // After another drain, no start is under way, and the answer is an old one.
+        if self.progress(&key).start_at.is_some() {
+            self.set_resumes(&key, false);
+        }
     }
 
     /// Keeps the machine's record of an interruption equal to `resumes`. That is only final once the claim has ended.

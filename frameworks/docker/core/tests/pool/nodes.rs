@@ -4,7 +4,7 @@ use crate::{
     agent::Agent,
     world::{AGENT, WITH_ENGINE, World, container, refusal},
 };
-use docker_front_core::{Action, Command, FoundVolume, Input, Inventory, NodeReport, Placement};
+use docker_front_core::{Action, Command, FoundVolume, Input, Inventory, Key, NodeReport, Placement};
 use proto_types::TaskState;
 use serde_json::json;
 
@@ -146,6 +146,49 @@ fn drain_and_reactivate(seconds: u64, restarts_front: bool, first_heard: TaskSta
     world.pass(5);
     assert_eq!(all.map(|one| world.view().containers[&one.key].state.runs()), [true, false, false]);
     assert_eq!(world.agents[0].tasks.len(), 1);
+}
+
+/// Drains a container's agent and returns it to service. The front's request to start the container is lost.
+fn lose_the_start_after_a_drain(world: &mut World) -> Key {
+    let web = world.run(Placement { has_restart_policy: true, ..container("web", 100) });
+    let task = world.agents[0].tasks[&web.key.0].info.id.clone();
+    let mut status = world.agents[0].status(&task, TaskState::Killing);
+    status.reason = Some(proto_types::status::Reason::AgentDraining);
+    world.events.push_back(proto_types::SchedulerEvent::Update(status));
+    world.agents[0].kill(&task);
+    world.loses_starts = true;
+    world.pass(5);
+    assert_eq!(world.claim(&web), Some(TaskState::Starting));
+    assert!(!world.view().containers[&web.key].state.runs());
+    world.loses_starts = false;
+    web.key.clone()
+}
+
+#[test]
+fn a_lost_start_after_a_drain_is_repeated() {
+    for restarts_front in [false, true] {
+        let mut world = World::new();
+        let key = lose_the_start_after_a_drain(&mut world);
+        if restarts_front {
+            world.restart_front();
+        }
+        world.pass(30);
+        let web = &world.view().containers[&key];
+        assert!(web.state.runs() && !web.resumes, "{web:?}");
+    }
+}
+
+#[test]
+fn a_start_is_not_repeated_after_the_engine_has_answered_or_the_owner_has_stopped_the_container() {
+    for is_answered in [false, true] {
+        let mut world = World::new();
+        let key = lose_the_start_after_a_drain(&mut world);
+        let id = world.view().containers[&key].id.clone();
+        world.ask(if is_answered { Command::StartAnswered(id) } else { Command::StayStopped(key.clone()) }).unwrap();
+        world.pass(200);
+        assert!(!world.view().containers[&key].state.runs());
+        assert!(world.agents[0].tasks.is_empty());
+    }
 }
 
 #[test]

@@ -38,6 +38,8 @@ pub(crate) struct World {
     pub(crate) offers: BTreeMap<usize, (OfferId, Resources)>,
     filters: BTreeMap<usize, Resources>,
     pub(crate) is_suppressed: bool,
+    /// Whether the core's own requests to start a container fail to reach the engine.
+    pub(crate) loses_starts: bool,
     pub(crate) demands: Option<Vec<Demand>>,
     /// What offers say about kept room and executors.
     pub(crate) kept: Vec<KeptRoom>,
@@ -92,6 +94,7 @@ impl World {
             offers: BTreeMap::new(),
             filters: BTreeMap::new(),
             is_suppressed: true,
+            loses_starts: false,
             demands: None,
             kept: Vec::new(),
             executors: Vec::new(),
@@ -173,6 +176,7 @@ impl World {
                 self.filters = BTreeMap::new();
             }
             Action::Reconcile(queries) => self.reconcile(&queries),
+            Action::StartContainer(..) if self.loses_starts => {}
             Action::StartContainer(ref agent, ref id)
             | Action::StopContainer(ref agent, ref id)
             | Action::RemoveContainer(ref agent, ref id)
