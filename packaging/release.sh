@@ -14,7 +14,7 @@ source packaging/steps.sh
 
 steps=(
     lint tests packages oldest_python mixed_versions upgrade docker_engines soak sequences operations long_run systemd
-    slurm crates cargo_install other_systems fresh_debian
+    slurm crates cargo_install other_systems arm64_demo fresh_debian
 )
 # These steps check the files that the step `packages` has built.
 steps_with_packages=(oldest_python mixed_versions upgrade operations long_run systemd slurm)
@@ -81,6 +81,7 @@ step_slurm() { binary=$(packaged) && tests/slurm/run.sh "$binary" && RELEASE=for
 step_crates() { tests/packaging/crates.sh; }
 step_cargo_install() { tests/packaging/cargo-install.sh; }
 step_other_systems() { tests/packaging/other-systems.sh; }
+step_arm64_demo() { tests/packaging/arm64-demo.sh; }
 step_fresh_debian() { tests/fresh-debian.sh user && tests/fresh-debian.sh packages; }
 
 case ${1:-} in

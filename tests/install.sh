@@ -59,7 +59,12 @@ packages=(
     "util-linux:/usr/bin/nsenter"
     "zookeeper:/usr/share/java/zookeeper.jar"
 )
-[ "${1:-}" != --release ] || packages+=("debootstrap:/usr/sbin/debootstrap" "qemu-system-x86:/usr/bin/qemu-system-x86_64")
+[ "${1:-}" != --release ] || packages+=(
+    "cpio:/bin/cpio"
+    "debootstrap:/usr/sbin/debootstrap"
+    "qemu-system-arm:/usr/bin/qemu-system-aarch64"
+    "qemu-system-x86:/usr/bin/qemu-system-x86_64"
+)
 policy=/usr/sbin/policy-rc.d
 
 say() {
