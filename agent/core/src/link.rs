@@ -100,9 +100,9 @@ impl Agent {
             // `on_master` handles these two messages itself.
             ToAgent::Registered { .. } | ToAgent::Refused { .. } => {}
             ToAgent::Launch(launch) => self.on_launch(*launch),
-            ToAgent::Kill { framework, tasks, policy, max_grace, reclaims } => {
-                if reclaims {
-                    self.mark_reclaimed(&framework, &tasks);
+            ToAgent::Kill { framework, tasks, policy, max_grace, cause } => {
+                if let Some(cause) = cause {
+                    self.record_kill_cause(&framework, &tasks, cause);
                 }
                 self.on_kill(&framework, tasks, policy, max_grace);
             }

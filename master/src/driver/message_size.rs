@@ -41,10 +41,8 @@ impl LinkMessage {
             Self::Control(ToAgent::Acknowledge(known)) if known.len() > ITEMS_MAX => {
                 known.chunks(ITEMS_MAX).map(|part| Self::Control(ToAgent::Acknowledge(part.to_vec()))).collect()
             }
-            Self::Control(ToAgent::Kill { framework, tasks, policy, max_grace, reclaims })
-                if tasks.len() > ITEMS_MAX =>
-            {
-                let kill = |tasks| ToAgent::Kill { framework: framework.clone(), tasks, policy, max_grace, reclaims };
+            Self::Control(ToAgent::Kill { framework, tasks, policy, max_grace, cause }) if tasks.len() > ITEMS_MAX => {
+                let kill = |tasks| ToAgent::Kill { framework: framework.clone(), tasks, policy, max_grace, cause };
                 tasks.chunks(ITEMS_MAX).map(|part| Self::Control(kill(part.to_vec()))).collect()
             }
             other => vec![other],

@@ -9,8 +9,13 @@ use crate::{
     timers::Timer,
 };
 use proto_types::{
-    ExecutorId, FrameworkId, KillPolicy, TaskId, TaskKey, TaskState, capabilities::Capability, control::TaskControl,
-    executor_messages::ToExecutor, link::ExecutorMessage, old_forms, status::Reason,
+    ExecutorId, FrameworkId, KillPolicy, TaskId, TaskKey, TaskState,
+    capabilities::Capability,
+    control::TaskControl,
+    executor_messages::ToExecutor,
+    link::{ExecutorMessage, KillCause},
+    old_forms,
+    status::Reason,
 };
 use std::{collections::BTreeMap, time::Duration};
 
@@ -48,14 +53,13 @@ impl Agent {
         }
     }
 
-    /// Records that the master kills these tasks to reclaim their resources for another role. The agent puts this
-    /// reason into the tasks' status updates, because a newly elected master would not know why the tasks were killed.
-    pub(crate) fn mark_reclaimed(&mut self, framework: &FrameworkId, tasks: &[TaskId]) {
+    /// Records why the master kills these tasks. The first cause stays.
+    pub(crate) fn record_kill_cause(&mut self, framework: &FrameworkId, tasks: &[TaskId], cause: KillCause) {
         for task in tasks {
             if let Some(task) =
                 self.frameworks.change_task(&TaskKey { framework: framework.clone(), task: task.clone() })
             {
-                task.is_reclaimed = true;
+                task.kill_cause.get_or_insert(cause);
             }
         }
     }

@@ -9,7 +9,7 @@ pub(crate) mod unacknowledged;
 mod updates;
 
 use crate::{LogIndex, TaskView, timers::TimerKey};
-use proto_types::{ExecutorId, GpuDevice, KillPolicy, Role, TaskInfo, TaskState, TaskStatus};
+use proto_types::{ExecutorId, GpuDevice, KillPolicy, Role, TaskInfo, TaskState, TaskStatus, link::KillCause};
 use std::sync::Arc;
 use unacknowledged::UpdateQueue;
 
@@ -58,8 +58,8 @@ pub(crate) struct Task {
     /// The timer for the deadline by which a custom executor must have stopped the task. The field stays set after the
     /// timer has fired.
     pub(crate) kill_limit: Option<TimerKey>,
-    /// Whether the master kills the task to free resources for another role's guarantee.
-    pub(crate) is_reclaimed: bool,
+    /// Why the master kills the task, if it does so for a reason of its own.
+    pub(crate) kill_cause: Option<KillCause>,
     pub(crate) retry: Option<TimerKey>,
     pub(crate) retries: u32,
 }
@@ -82,7 +82,7 @@ impl Task {
             written: None,
             kill: None,
             kill_limit: None,
-            is_reclaimed: false,
+            kill_cause: None,
             retry: None,
             retries: 0,
         }

@@ -12,7 +12,7 @@ use crate::{
 use proto_types::{
     AgentCondition, ExecutorId, FrameworkId, Role, TaskId, TaskKey, TaskState, TaskStatus,
     executor_messages::{NumberedStatus, ToExecutor},
-    link::{FromAgent, PastTask},
+    link::{FromAgent, KillCause, PastTask},
     retry::Backoff,
     status::{MASTER_SEQUENCES, Reason, Source},
     time::Wall,
@@ -126,8 +126,10 @@ impl Agent {
         }
         let id = self.id.clone();
         let Some(task) = self.frameworks.task(key) else { return status };
-        if task.is_reclaimed {
-            status.mark_reclaimed();
+        match task.kill_cause {
+            Some(KillCause::Reclaim) => status.mark_reclaimed(),
+            Some(KillCause::Drain) => status.mark_drained(),
+            None => {}
         }
         status.sequence = task.sequence + 1;
         status.agent = id;
@@ -156,7 +158,7 @@ impl Agent {
     fn remember_place(&mut self, key: &TaskKey) {
         let framework = self.frameworks.by_id.get(&key.framework).filter(|known| known.state == FrameworkState::Active);
         let Some(task) = framework.and_then(|framework| framework.tasks.get(&key.task)) else { return };
-        if let Some(info) = task.info.as_ref().filter(|_| !task.is_reclaimed) {
+        if let Some(info) = task.info.as_ref().filter(|_| task.kill_cause != Some(KillCause::Reclaim)) {
             self.places.on_ended(key, &task.role, info, self.now.monotonic);
         }
     }

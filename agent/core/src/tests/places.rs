@@ -1,6 +1,10 @@
 use super::world::{World, framework, key, status, task};
 use crate::tasks::places::Places;
-use proto_types::{FrameworkId, KillPolicy, Role, TaskInfo, TaskState, link::ToAgent, time::Monotonic};
+use proto_types::{
+    FrameworkId, KillPolicy, Role, TaskInfo, TaskState,
+    link::{KillCause, ToAgent},
+    time::Monotonic,
+};
 use std::{sync::Arc, time::Duration};
 
 fn keeping(name: &str, needs: &str, seconds: u64) -> Arc<TaskInfo> {
@@ -70,8 +74,32 @@ fn a_reclaimed_task_says_so_and_keeps_no_place() {
     let connection = world.attach("built-in", &[], vec![]);
     let tasks = vec![key("a").task];
     let policy = KillPolicy::default();
-    world.master(ToAgent::Kill { framework: framework(), tasks, policy, max_grace: None, reclaims: true });
+    world.master(ToAgent::Kill {
+        framework: framework(),
+        tasks,
+        policy,
+        max_grace: None,
+        cause: Some(KillCause::Reclaim),
+    });
     world.report(connection, 1, status("a", TaskState::Killed));
     assert!(world.done().iter().any(|line| line.ends_with("ContainerPreempted")));
     assert!(reported(&mut world).is_empty());
+}
+
+#[test]
+fn a_task_that_a_drain_kills_says_so() {
+    let mut world = World::new();
+    world.launch(&[keeping("a", "cpus:1", 5)]);
+    let connection = world.attach("built-in", &[], vec![]);
+    let tasks = vec![key("a").task];
+    let policy = KillPolicy::default();
+    world.master(ToAgent::Kill {
+        framework: framework(),
+        tasks,
+        policy,
+        max_grace: None,
+        cause: Some(KillCause::Drain),
+    });
+    world.report(connection, 1, status("a", TaskState::Killed));
+    assert!(world.done().iter().any(|line| line.ends_with("AgentDraining")));
 }

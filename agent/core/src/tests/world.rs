@@ -224,13 +224,7 @@ impl World {
     /// Sends a kill from the master, with a limit on the total time that the task gets to stop.
     pub(crate) fn kill_within(&mut self, task: &str, max_grace: Option<Duration>) {
         let policy = KillPolicy::default();
-        self.master(ToAgent::Kill {
-            framework: framework(),
-            tasks: vec![id(task)],
-            policy,
-            max_grace,
-            reclaims: false,
-        });
+        self.master(ToAgent::Kill { framework: framework(), tasks: vec![id(task)], policy, max_grace, cause: None });
     }
 
     pub(crate) fn acknowledge(&mut self, task: &str, sequence: u64) {

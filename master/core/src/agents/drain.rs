@@ -2,12 +2,11 @@
 
 use crate::{LogIndex, Master, agents::Agent, effect::AgentState, state::timers::Timer};
 use proto_types::{
-    AgentId, FrameworkId, KillPolicy, Principal, TaskId, TaskKey, TaskState, TaskStatus,
+    AgentId, FrameworkId, KillPolicy, Principal, TaskId, TaskKey, TaskStatus,
     agent::{AdminState, Drain},
     drain::DrainPolicy,
-    link::ToAgent,
+    link::{KillCause, ToAgent},
     registry::Fact,
-    status::Reason,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -163,7 +162,7 @@ impl Master {
             kills.entry(key.framework).or_default().push(key.task);
         }
         for (framework, tasks) in kills {
-            let kill = ToAgent::Kill { framework, tasks, policy, max_grace, reclaims: false };
+            let kill = ToAgent::Kill { framework, tasks, policy, max_grace, cause: Some(KillCause::Drain) };
             self.out.send_agent(after, link, kill);
         }
     }
@@ -209,11 +208,11 @@ impl Master {
         agent.is_idle() && !agent.duty.drain().is_some_and(waits)
     }
 
-    /// Sets the reason of a KILLING or KILLED update to `AgentDraining` if the agent drains.
+    /// Sets the reason of a KILLING or KILLED update to `AgentDraining` if the agent drains. The agent sets it too, but
+    /// not for a framework's own kill, after its own restart, or in version 0.5.
     pub(crate) fn with_drain_reason(&self, agent: &AgentId, mut status: TaskStatus) -> TaskStatus {
-        let drains = self.agents.get(agent).is_some_and(|agent| agent.duty.drain().is_some());
-        if drains && matches!(status.state, TaskState::Killing | TaskState::Killed) {
-            status.reason = Some(Reason::AgentDraining);
+        if self.agents.get(agent).is_some_and(|agent| agent.duty.drain().is_some()) {
+            status.mark_drained();
         }
         status
     }

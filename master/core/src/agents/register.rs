@@ -8,7 +8,7 @@ use crate::{
 };
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, KillPolicy, Principal, TaskKey,
-    link::{ExecutorMessage, RefusedReason, Registration, ToAgent},
+    link::{ExecutorMessage, KillCause, RefusedReason, Registration, ToAgent},
     registry::Fact,
     release,
     scheduling::Event,
@@ -221,13 +221,13 @@ impl Master {
 
     fn resend_kills(&mut self, id: &AgentId, link: LinkId) {
         let Some(agent) = self.agents.get(id) else { return };
-        let mut kills: BTreeMap<(FrameworkId, KillPolicy, bool), Vec<_>> = BTreeMap::new();
+        let mut kills: BTreeMap<(FrameworkId, KillPolicy, Option<KillCause>), Vec<_>> = BTreeMap::new();
         for (key, policy) in &agent.kills {
-            let reclaims = self.planner.is_reclaimed(key);
-            kills.entry((key.framework.clone(), *policy, reclaims)).or_default().push(key.task.clone());
+            let cause = self.planner.is_reclaimed(key).then_some(KillCause::Reclaim);
+            kills.entry((key.framework.clone(), *policy, cause)).or_default().push(key.task.clone());
         }
-        for ((framework, policy, reclaims), tasks) in kills {
-            self.out.send_agent(None, link, ToAgent::Kill { framework, tasks, policy, max_grace: None, reclaims });
+        for ((framework, policy, cause), tasks) in kills {
+            self.out.send_agent(None, link, ToAgent::Kill { framework, tasks, policy, max_grace: None, cause });
         }
     }
 

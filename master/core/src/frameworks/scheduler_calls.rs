@@ -11,7 +11,7 @@ use indexmap::map::Entry;
 use proto_types::{
     AgentId, Filters, FrameworkId, FrameworkInfo, KillPolicy, OfferId, Principal, Rejection, RejectionKind, Resources,
     Role, SessionId, TaskId, TaskKey,
-    link::ToAgent,
+    link::{KillCause, ToAgent},
     offer::REFUSE_MAX,
     reconcile::Query,
     scheduling::{Accept, Call, Refusal, Reply, Wants},
@@ -307,7 +307,7 @@ impl Master {
 
     /// Tells agents to kill these tasks. A disconnected agent gets the kills when it registers again.
     pub(crate) fn kill(&mut self, keys: Vec<TaskKey>, policy: KillPolicy) {
-        let mut by_agent: BTreeMap<(AgentId, FrameworkId, bool), Vec<TaskId>> = BTreeMap::new();
+        let mut by_agent: BTreeMap<(AgentId, FrameworkId, Option<KillCause>), Vec<TaskId>> = BTreeMap::new();
         for key in keys {
             let Some(task) = self.frameworks.task(&key).filter(|task| !task.state().is_terminal()) else { continue };
             let agent_id = task.agent.clone();
@@ -315,22 +315,18 @@ impl Master {
                 let kill = agent.kills.entry(key.clone()).or_default();
                 *kill = kill.and(policy);
                 self.frameworks.touched_tasks.insert(key.clone());
-                let reclaims = self.planner.is_reclaimed(&key);
-                by_agent.entry((agent_id, key.framework, reclaims)).or_default().push(key.task);
+                let cause = self.planner.is_reclaimed(&key).then_some(KillCause::Reclaim);
+                by_agent.entry((agent_id, key.framework, cause)).or_default().push(key.task);
             }
         }
-        for ((agent_id, framework, reclaims), tasks) in by_agent {
+        for ((agent_id, framework, cause), tasks) in by_agent {
             let Some(agent) = self.agents.get(&agent_id) else {
                 debug_assert!(false, "only tasks of known agents were collected");
                 continue;
             };
             if let Some(link) = agent.link {
                 let max_grace = agent.duty.drain().and_then(|drain| drain.max_grace);
-                self.out.send_agent(
-                    agent.written,
-                    link,
-                    ToAgent::Kill { framework, tasks, policy, max_grace, reclaims },
-                );
+                self.out.send_agent(agent.written, link, ToAgent::Kill { framework, tasks, policy, max_grace, cause });
             }
         }
     }

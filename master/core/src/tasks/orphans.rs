@@ -33,7 +33,7 @@ impl Master {
         self.out.send_agent(
             self.last_removal,
             link,
-            ToAgent::Kill { framework, tasks, policy, max_grace: None, reclaims: false },
+            ToAgent::Kill { framework, tasks, policy, max_grace: None, cause: None },
         );
     }
 

@@ -155,7 +155,7 @@ fn a_kill_waits_for_an_agent_that_is_unreachable() {
     let again = world.register(Some(&agent.id), "cpus:4", vec![held]);
     let framework = scheduler.id.clone();
     let tasks = vec![key.task.clone()];
-    let kill = ToAgent::Kill { framework, tasks, policy: KillPolicy::UNDRAINED, max_grace: None, reclaims: false };
+    let kill = ToAgent::Kill { framework, tasks, policy: KillPolicy::UNDRAINED, max_grace: None, cause: None };
     assert!(world.to_agents[&again.link].contains(&kill));
     world.update(&again, &key, TaskState::Killed, 2);
     assert!(world.master.agents.get(&agent.id).unwrap().kills.is_empty());
@@ -176,7 +176,7 @@ fn an_older_task_with_a_reused_id_is_killed() {
     let again = world.register(Some(&old.id), "cpus:4", vec![held]);
     let framework = key.framework.clone();
     let tasks = vec![key.task.clone()];
-    let kill = ToAgent::Kill { framework, tasks, policy: KillPolicy::UNDRAINED, max_grace: None, reclaims: false };
+    let kill = ToAgent::Kill { framework, tasks, policy: KillPolicy::UNDRAINED, max_grace: None, cause: None };
     assert!(world.to_agents[&again.link].contains(&kill));
     world.update(&again, &key, TaskState::Killed, 2);
     let task = world.master.frameworks.task(&key).unwrap();

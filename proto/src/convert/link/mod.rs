@@ -26,8 +26,8 @@ use proto_types::{
     Epoch, FrameworkId, Labels, TaskKey, TaskOptions, TaskStatus,
     files::OpenData,
     link::{
-        AgentExecutor, AgentLaunch, AgentTask, Boot, ExecutorMessage, FromAgent, KeptPlace, PastTask, RefusedReason,
-        Registration, ToAgent,
+        AgentExecutor, AgentLaunch, AgentTask, Boot, ExecutorMessage, FromAgent, KeptPlace, KillCause, PastTask,
+        RefusedReason, Registration, ToAgent,
     },
     old_forms,
     status::Source,
@@ -209,7 +209,7 @@ fn from_master_message(wire: v1::MasterMessage, at: &FieldPath<'_>) -> Result<(E
                 tasks: ids(wire.task_ids, &at.field("task_ids"))?,
                 policy: kill_policy(wire.drain_ms, wire.grace_ms),
                 max_grace: wire.max_grace_ms.map(millis),
-                reclaims: wire.reclaims,
+                cause: wire.reclaims.then_some(KillCause::Reclaim).or(wire.drains.then_some(KillCause::Drain)),
             }
         }
         WireFromMaster::Acknowledge(wire) => {

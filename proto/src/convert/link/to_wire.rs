@@ -11,8 +11,8 @@ use proto_types::{
     ConditionKind, Epoch, FrameworkId, Labels, TaskKey, TaskStatus,
     files::OpenData,
     link::{
-        AgentExecutor, AgentLaunch, AgentTask, ExecutorMessage, FromAgent, KeptPlace, PastTask, RefusedReason,
-        Registration, ToAgent,
+        AgentExecutor, AgentLaunch, AgentTask, ExecutorMessage, FromAgent, KeptPlace, KillCause, PastTask,
+        RefusedReason, Registration, ToAgent,
     },
     old_forms,
 };
@@ -161,12 +161,13 @@ impl From<(Epoch, ToAgent)> for v1::MasterMessage {
                 WireFromMaster::Refused(v1::Refused { reason: v1::RefusedReason::from(reason).into(), message })
             }
             ToAgent::Launch(launch) => WireFromMaster::Launch((*launch).into()),
-            ToAgent::Kill { framework, tasks, policy, max_grace, reclaims } => WireFromMaster::Kill(v1::AgentKill {
+            ToAgent::Kill { framework, tasks, policy, max_grace, cause } => WireFromMaster::Kill(v1::AgentKill {
                 framework_id: framework.to_string(),
                 task_ids: texts(tasks),
                 grace_ms: policy.grace.map(to_millis),
                 max_grace_ms: max_grace.map(to_millis),
-                reclaims,
+                reclaims: cause == Some(KillCause::Reclaim),
+                drains: cause == Some(KillCause::Drain),
                 drain_ms: policy.drain.map(to_millis),
             }),
             ToAgent::Acknowledge(acknowledgements) => {

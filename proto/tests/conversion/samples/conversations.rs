@@ -16,8 +16,8 @@ use proto_types::{
     executor_messages::{FromExecutor, NumberedStatus, Subscription, TaskLaunch, ToExecutor},
     files::{FileAction, FileRequest, OpenData},
     link::{
-        AgentExecutor, AgentLaunch, AgentTask, ExecutorMessage, FromAgent, KeptPlace, PastTask, RefusedReason,
-        Registration, ToAgent,
+        AgentExecutor, AgentLaunch, AgentTask, ExecutorMessage, FromAgent, KeptPlace, KillCause, PastTask,
+        RefusedReason, Registration, ToAgent,
     },
     reconcile::{Answer, Query},
     registry::{Fact, RegistryChange},
@@ -426,15 +426,20 @@ pub(crate) fn to_agent() -> impl Strategy<Value = ToAgent> {
         ),
         (reason, text()).prop_map(|(reason, message)| ToAgent::Refused { reason, message }),
         launch.prop_map(|launch| ToAgent::Launch(Box::new(launch))),
-        (id(), vec(id(), 0..3), kill_policy(), option::of(duration()), any::<bool>()).prop_map(
-            |(framework, tasks, policy, max_grace, reclaims)| ToAgent::Kill {
+        (
+            id(),
+            vec(id(), 0..3),
+            kill_policy(),
+            option::of(duration()),
+            option::of(prop_oneof![Just(KillCause::Reclaim), Just(KillCause::Drain)])
+        )
+            .prop_map(|(framework, tasks, policy, max_grace, cause)| ToAgent::Kill {
                 framework,
                 tasks,
                 policy,
                 max_grace,
-                reclaims
-            }
-        ),
+                cause
+            }),
         vec((key(), any::<u64>()), 0..3).prop_map(ToAgent::Acknowledge),
         prop_oneof![
             any::<u64>().prop_map(ToAgent::Ping),

@@ -9,6 +9,16 @@ use crate::{
 };
 use std::{sync::Arc, time::Duration};
 
+/// The master's own reason for a kill. The agent puts it into the task's updates, because the master may no longer know
+/// it when they arrive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum KillCause {
+    /// Another role needs the resources for its guarantee.
+    Reclaim,
+    /// The agent is being drained.
+    Drain,
+}
+
 /// A message from an agent to a master.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FromAgent {
@@ -230,8 +240,8 @@ pub enum ToAgent {
         /// and overrides all other settings. If a custom executor has not stopped the tasks in that time, the agent
         /// kills the executor together with all of the executor's tasks.
         max_grace: Option<Duration>,
-        /// Whether the master kills the tasks to free resources for another role's guarantee.
-        reclaims: bool,
+        /// Why the master kills the tasks, if it does so for a reason of its own.
+        cause: Option<KillCause>,
     },
     /// Acknowledges status updates. For each listed task, the agent need not resend the updates up to the given number.
     Acknowledge(Vec<(TaskKey, u64)>),

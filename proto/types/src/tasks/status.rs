@@ -166,6 +166,14 @@ impl TaskStatus {
         self.labels.remove(PERMISSION_ERROR_LABEL).is_some()
     }
 
+    /// Gives a KILLING or KILLED update the reason that its agent is being drained. Other updates stay unchanged.
+    #[doc(hidden)]
+    pub fn mark_drained(&mut self) {
+        if matches!(self.state, TaskState::Killing | TaskState::Killed) {
+            self.reason = Some(Reason::AgentDraining);
+        }
+    }
+
     /// Marks a KILLING or KILLED update with a reason and a message that say that the master has reclaimed the task's
     /// resources for another role. Updates with other states stay unchanged.
     #[doc(hidden)]

@@ -76,7 +76,7 @@ fn kill_groups(groups: usize) -> Result<Cost> {
                 tasks,
                 policy: KillPolicy::default(),
                 max_grace: None,
-                reclaims: false,
+                cause: None,
             });
         }
     });

@@ -70,7 +70,8 @@ class AgentExecutorMessage(_message.Message):
     def __init__(self, framework_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., data: _Optional[bytes] = ...) -> None: ...
 
 class AgentKill(_message.Message):
-    __slots__ = ["drain_ms", "framework_id", "grace_ms", "max_grace_ms", "reclaims", "task_ids"]
+    __slots__ = ["drain_ms", "drains", "framework_id", "grace_ms", "max_grace_ms", "reclaims", "task_ids"]
+    DRAINS_FIELD_NUMBER: _ClassVar[int]
     DRAIN_MS_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     GRACE_MS_FIELD_NUMBER: _ClassVar[int]
@@ -78,12 +79,13 @@ class AgentKill(_message.Message):
     RECLAIMS_FIELD_NUMBER: _ClassVar[int]
     TASK_IDS_FIELD_NUMBER: _ClassVar[int]
     drain_ms: int
+    drains: bool
     framework_id: str
     grace_ms: int
     max_grace_ms: int
     reclaims: bool
     task_ids: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, framework_id: _Optional[str] = ..., task_ids: _Optional[_Iterable[str]] = ..., grace_ms: _Optional[int] = ..., max_grace_ms: _Optional[int] = ..., drain_ms: _Optional[int] = ..., reclaims: bool = ...) -> None: ...
+    def __init__(self, framework_id: _Optional[str] = ..., task_ids: _Optional[_Iterable[str]] = ..., grace_ms: _Optional[int] = ..., max_grace_ms: _Optional[int] = ..., drain_ms: _Optional[int] = ..., reclaims: bool = ..., drains: bool = ...) -> None: ...
 
 class AgentLaunch(_message.Message):
     __slots__ = ["framework_id", "group", "launch", "role", "user"]
