@@ -1,6 +1,9 @@
 //! The front's part of the driver: inputs for the core, and what its actions mean.
 
-use crate::{engines::Engines, term::Term};
+use crate::{
+    engines::{self, Engines},
+    term::Term,
+};
 use axum::http::Method;
 use docker_front_core::{Action, Answer, Command, Event, Input, Pool, Refusal, RequestId};
 use framework_durable::{DurableCore, Requests, Shell};
@@ -30,16 +33,16 @@ pub(crate) struct DockerShell {
     requests: Requests<Reply>,
 }
 
-/// Logs a failure, and returns whether the engine has answered.
-async fn call_engine(engines: &Engines, agent: &AgentId, method: Method, path: &str) -> bool {
+/// Logs a failure. Returns `None` if the engine has not answered.
+async fn call_engine(engines: &Engines, agent: &AgentId, method: Method, path: &str) -> Option<engines::Reply> {
     let result = engines.call(agent, method, path, None).await;
     let why = match &result {
         Ok(reply) if reply.status.is_server_error() => reply.message(),
-        Ok(_) => return true,
+        Ok(_) => return result.ok(),
         Err(error) => error.to_string(),
     };
     tracing::warn!(%agent, path, why, "cannot start, stop or remove a container");
-    result.is_ok()
+    result.ok()
 }
 
 impl DockerShell {
@@ -58,10 +61,11 @@ impl DockerShell {
         let term = Arc::clone(&self.term);
         tokio::spawn(self.term.over().run_until_cancelled_owned(async move {
             let path = format!("/containers/{id}/start");
-            if call_engine(&term.engines, &agent, Method::POST, &path).await {
-                // The only error is the end of the term. The next leader then sees whether the container runs.
-                let _ = term.ask(Command::StartAnswered(id)).await;
-            }
+            let Some(reply) = call_engine(&term.engines, &agent, Method::POST, &path).await else { return };
+            let has_failed = reply.status.is_client_error() || reply.status.is_server_error();
+            let error = has_failed.then(|| reply.message());
+            // The only error is the end of the term. The next leader then sees whether the container runs.
+            let _ = term.ask(Command::StartAnswered { id, error }).await;
         }));
     }
 

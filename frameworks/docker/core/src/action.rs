@@ -2,7 +2,8 @@
 
 use crate::{Container, Key, Network, RequestId, Volume};
 use proto_types::{
-    AgentId, Labels, OfferId, TaskId, TaskStatus, demand::Demand, reconcile::Query, scheduling::Acceptance, time::Wall,
+    AgentId, Labels, OfferId, TaskId, TaskStatus, demand::Demand, reconcile::Query, scheduling::Acceptance,
+    status::Reason, time::Wall,
 };
 use std::{sync::Arc, time::Duration};
 
@@ -21,7 +22,7 @@ pub enum Action {
     /// Stop the container with this id at the agent's engine. The core repeats the action until it sees the result.
     StopContainer(AgentId, String),
     /// Start the container with this id at the agent's engine. The core repeats the action until the container
-    /// runs, or until it gets [`crate::Command::StartAnswered`].
+    /// runs, or until [`crate::Command::StartAnswered`] reports success or has reported errors for too long.
     StartContainer(AgentId, String),
     /// Remove the container with `force`, and its anonymous volumes too. The core repeats the action until it sees the
     /// result.
@@ -135,8 +136,8 @@ impl durable_core::Action for Action {
             | Self::Reply(..) => true,
             // A demand must stay until the launch that uses its resources has been sent.
             Self::SetDemands(_) => true,
-            // A new leader reconciles every claim, so an update need not be stored.
-            Self::Acknowledge(_) => false,
+            // A new leader reconciles every claim, but the answer does not say that a drain has ended one.
+            Self::Acknowledge(status) => status.reason == Some(Reason::AgentDraining),
             Self::Decline(..) | Self::Suppress | Self::Revive | Self::Reconcile(_) => false,
         }
     }

@@ -71,7 +71,7 @@ impl Pool {
             Command::Created { key, id } => self.created(&key, id)?,
             Command::Abandon(key) => self.abandon(&key),
             Command::StartFailed(key) => self.start_failed(&key),
-            Command::StartAnswered(id) => self.on_start_answered(&id),
+            Command::StartAnswered { id, error } => self.on_start_answered(&id, error.as_deref()),
             Command::StayStopped(key) => self.set_resumes(&key, false),
             Command::Removed(key) => self.forget_removed(&key),
             Command::Rename { key, name } => self.rename(&key, &name)?,
@@ -168,7 +168,7 @@ impl Pool {
         self.unsaved.now(Object::Container(key.clone()));
     }
 
-    fn start_failed(&mut self, key: &Key) {
+    pub(crate) fn start_failed(&mut self, key: &Key) {
         if let Some(progress) = self.containers.progress.get_mut(key) {
             progress.starting_until = self.now.monotonic;
             progress.hold_until = self.now.monotonic + SETTLE;

@@ -53,8 +53,11 @@ pub enum Command {
     Start(Key),
     /// The engine did not start the container. The core frees its ports and its claim, unless the container is running.
     StartFailed(Key),
-    /// The engine has answered [`crate::Action::StartContainer`] for this id, with success or with a refusal.
-    StartAnswered(String),
+    /// The engine has answered [`crate::Action::StartContainer`] for this id. `error` is its message if it has failed.
+    StartAnswered {
+        id: String,
+        error: Option<String>,
+    },
     /// The owner has stopped a container that a drain had already stopped. The container no longer starts again by
     /// itself.
     StayStopped(Key),

@@ -80,6 +80,8 @@ pub(crate) struct Progress {
     /// When the kill of its claim is repeated.
     pub(crate) kill_at: Monotonic,
     unclaimed_since: Option<Monotonic>,
+    /// Since when the engine has answered the core's own requests to start the container with errors.
+    start_fails_since: Option<Monotonic>,
     /// When the core's last request to start, stop or remove the container is repeated.
     start_at: Option<Monotonic>,
     stop_at: Option<Monotonic>,

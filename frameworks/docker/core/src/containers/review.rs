@@ -79,7 +79,9 @@ impl Pool {
         self.review_kept_place(container, deadlines);
         let needs_adoption = self.review_unclaimed(container, is_current, deadlines);
         if !is_ready_to_resume(container) {
-            self.progress(key).start_at = None;
+            let progress = self.progress(key);
+            progress.start_at = None;
+            progress.start_fails_since = None;
         }
         let resumes = is_current && self.review_resumption(container, deadlines);
         let progress = self.progress(key);
@@ -101,7 +103,7 @@ impl Pool {
 
     /// Starts a container that the front or a drain has stopped, once it has a claim. Returns whether it still needs one.
     ///
-    /// A request can be lost, so `resumes` stays set until the container runs or the engine has answered.
+    /// A request can be lost, so `resumes` stays set until the container runs or [`Self::on_start_answered`] ends the attempts.
     fn review_resumption(&mut self, container: &Container, deadlines: &mut Deadlines) -> bool {
         let key = &container.key;
         if !is_ready_to_resume(container) {
@@ -123,13 +125,30 @@ impl Pool {
         false
     }
 
-    /// The container may have run and ended between two reports, so the answer also ends the attempts.
-    pub(crate) fn on_start_answered(&mut self, id: &str) {
-        let Some(key) = self.view.container_by_id(id).map(|container| container.key.clone()) else { return };
+    /// A success ends the attempts, because the container may run and end between two reports. An error may pass, as
+    /// when the engine restarts or its disk is full.
+    pub(crate) fn on_start_answered(&mut self, id: &str, error: Option<&str>) {
+        let Some(container) = self.view.container_by_id(id).cloned() else { return };
+        let key = &container.key;
         // After another drain, no start is under way, and the answer is an old one.
-        if self.progress(&key).start_at.is_some() {
-            self.set_resumes(&key, false);
+        if self.progress(key).start_at.is_none() {
+            return;
         }
+        if let Some(error) = error {
+            let now = self.now.monotonic;
+            let since = *self.progress(key).start_fails_since.get_or_insert(now);
+            if now < since + START_WITHIN {
+                return;
+            }
+            let name = &container.name;
+            let summary = format!(
+                "container {name} stays stopped, because its starts have failed for {}: {error}",
+                span(START_WITHIN)
+            );
+            self.record_event("container_stopped", &container, summary);
+            self.start_failed(key);
+        }
+        self.set_resumes(key, false);
     }
 
     /// Keeps the machine's record of an interruption equal to `resumes`. That is only final once the claim has ended.

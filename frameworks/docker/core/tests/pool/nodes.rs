@@ -184,11 +184,45 @@ fn a_start_is_not_repeated_after_the_engine_has_answered_or_the_owner_has_stoppe
         let mut world = World::new();
         let key = lose_the_start_after_a_drain(&mut world);
         let id = world.view().containers[&key].id.clone();
-        world.ask(if is_answered { Command::StartAnswered(id) } else { Command::StayStopped(key.clone()) }).unwrap();
+        world
+            .ask(if is_answered {
+                Command::StartAnswered { id, error: None }
+            } else {
+                Command::StayStopped(key.clone())
+            })
+            .unwrap();
         world.pass(200);
         assert!(!world.view().containers[&key].state.runs());
         assert!(world.agents[0].tasks.is_empty());
     }
+}
+
+#[test]
+fn a_start_that_fails_is_repeated_for_two_minutes() {
+    for (seconds, runs) in [(100, true), (130, false)] {
+        let mut world = World::new();
+        let key = lose_the_start_after_a_drain(&mut world);
+        let id = world.view().containers[&key].id.clone();
+        let failed = || Command::StartAnswered { id: id.clone(), error: Some("no space left on device".to_owned()) };
+        world.loses_starts = true;
+        world.ask(failed()).unwrap();
+        world.pass(seconds);
+        world.ask(failed()).unwrap();
+        world.loses_starts = false;
+        world.pass(30);
+        assert_eq!(world.view().containers[&key].state.runs(), runs);
+        assert_eq!(world.agents[0].tasks.is_empty(), !runs);
+        assert_eq!(world.recorded().contains(&"container_stopped"), !runs);
+    }
+}
+
+#[test]
+fn the_update_of_a_drain_is_only_acknowledged_after_it_is_stored() {
+    let world = World::new();
+    let mut status = world.agents[0].status(&"web.1".parse().unwrap(), TaskState::Killed);
+    assert!(!durable_core::Action::waits(&Action::Acknowledge(Box::new(status.clone()))));
+    status.mark_drained();
+    assert!(durable_core::Action::waits(&Action::Acknowledge(Box::new(status))));
 }
 
 #[test]
