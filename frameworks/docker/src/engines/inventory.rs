@@ -10,13 +10,16 @@ use tokio::time::timeout;
 use url::form_urlencoded::byte_serialize;
 
 impl Engines {
-    /// None: the engine has not answered.
+    /// None: the engine has not answered, or has answered with an error.
     pub(super) async fn inventory(&self, agent: &AgentId, pool: &str) -> Option<Inventory> {
         let filters = json!({"label": [format!("{}={pool}", labels::POOL)]}).to_string();
         let filters: String = byte_serialize(filters.as_bytes()).collect();
         let paths = [format!("/volumes?filters={filters}"), format!("/containers/json?all=1&filters={filters}")];
         let both = futures::future::try_join(self.get(agent, &paths[0]), self.get(agent, &paths[1]));
         let (volumes, containers) = timeout(MERGE_TIMEOUT, both).await.ok()?.ok()?;
+        if !volumes.status.is_success() {
+            return None;
+        }
         let volumes = volumes.body["Volumes"].as_array().into_iter().flatten().filter_map(named_volume).collect();
         let containers = containers.body.as_array()?.iter().filter_map(container);
         Some(Inventory { volumes, foreign_containers: containers.filter(|(_, of)| of != agent).collect() })

@@ -175,7 +175,7 @@ impl Engines {
                     if let NodeReport::EngineUp { engine, .. } = &report {
                         let oldest = engine.min_api_version().unwrap_or_default();
                         *link.oldest_version.lock().unwrap_or_else(PoisonError::into_inner) = oldest;
-                        self.report_inventory(agent).await;
+                        self.report_inventory(agent).await?;
                     }
                     if self.0.reports.send((agent.clone(), report)).await.is_err() {
                         return Ok(());
@@ -187,12 +187,14 @@ impl Engines {
     }
 
     /// It comes before the engine counts as ready, so that no volume that it has starts empty on another one.
-    async fn report_inventory(&self, agent: &AgentId) {
-        let Some(pool) = self.0.pool.get() else { return };
-        match Box::pin(self.inventory(agent, pool)).await {
-            Some(inventory) => drop(self.0.reports.send((agent.clone(), NodeReport::Inventory(inventory))).await),
-            None => tracing::warn!(%agent, "cannot list the volumes of an engine"),
-        }
+    /// An error ends the tunnel, and the node executor then connects again.
+    async fn report_inventory(&self, agent: &AgentId) -> io::Result<()> {
+        let Some(pool) = self.0.pool.get() else { return Ok(()) };
+        let inventory = Box::pin(self.inventory(agent, pool)).await;
+        let inventory =
+            inventory.ok_or_else(|| io::Error::other("its engine has not listed its volumes and containers"))?;
+        drop(self.0.reports.send((agent.clone(), NodeReport::Inventory(inventory))).await);
+        Ok(())
     }
 
     fn table(&self) -> MutexGuard<'_, BTreeMap<AgentId, Arc<Link>>> {
