@@ -197,17 +197,16 @@ impl Operation {
                 let mut request =
                     request.changes(app.release_name(), &release).changes(app.count_name(), &instances.to_string());
                 for change in &mut request.changes {
-                    change.undone_by.push(Undo::RollBack(app.id()));
-                    if *quality != Quality::Good {
-                        change.undone_by.push(Undo::SetSecret);
-                    }
+                    change.undone_by = vec![Undo::RollBack(app.id()), Undo::SetSecret];
                 }
                 request
             }
             Self::Update(app) => {
                 let release = model.unique(Quality::Good.prefix());
                 let request = of_app("update", app, &format!("env.RELEASE={release} cpus=0.1 {flags}"));
-                request.changes(app.release_name(), &release)
+                let change =
+                    Change { name: app.release_name(), value: Some(release), undone_by: vec![Undo::SetSecret] };
+                Request { changes: vec![change], ..request }
             }
             Self::Scale(app, count) => {
                 of_app("scale", app, &format!("{count} {flags}")).changes(app.count_name(), &count.to_string())

@@ -34,9 +34,6 @@ impl History {
             run(&format!("test $(proffer agents --json | grep -c '\"CONNECTED\"') = {}", NODES.len())).await?;
             run("proffer backup release").await?;
         }
-        for job in self.repeat(async || self.json("job list").await).await? {
-            self.admin.attempt(&format!("proffer job release {}", job["id"])).await?;
-        }
         self.repeat(async || self.check_definitions().await).await?;
         self.replace_bad_releases().await?;
         let values = self.repeat(async || self.check_state(round).await).await?;
@@ -92,6 +89,9 @@ impl History {
     async fn check_state(&self, round: &Round) -> Result<Values> {
         if round.has_agent_fault() {
             self.repeat_failed_releases().await?;
+        }
+        for job in self.json("job list").await? {
+            self.admin.attempt(&format!("proffer job release {}", job["id"])).await?;
         }
         let problems = visitors::problems(&self.admin).await?;
         ensure!(problems.is_empty(), "status lists {}", Value::from(problems));
