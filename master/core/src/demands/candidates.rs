@@ -3,14 +3,16 @@
 use super::{
     Planner,
     earmark::{Earmark, EarmarkId, Priority, State, need_of},
+    fair_shares::FairShares,
     guarantees::unlent_on,
     moves::Comparison,
     pass::Pass,
-    placement::{Choice, EARMARKS_MAX, Search, Source, need_on, per_agent, tasks_in, wastes_gpus},
+    placement::{Choice, EARMARKS_MAX, Search, need_on, per_agent, tasks_in, wastes_gpus},
+    sources::{Holdings, Loss, Sources},
 };
 use crate::{agents::Agent, state::cluster::Cluster};
-use proto_types::{AgentId, FrameworkId, Role, resources::Quantities};
-use std::collections::{BTreeMap, BTreeSet};
+use proto_types::{AgentId, resources::Quantities};
+use std::collections::BTreeSet;
 
 /// The resources that an agent's tasks use, grouped by how those resources can become free.
 #[derive(Debug, Default)]
@@ -33,9 +35,7 @@ pub(super) struct Occupancy {
     /// stop further tasks for the same need.
     stopping: Quantities,
     /// What each framework uses in each role, apart from services and from stopping or releasable tasks.
-    by_framework: BTreeMap<(FrameworkId, Role), Quantities>,
-    /// The part of `by_framework` whose frameworks would demand the resources back after losing them.
-    contested: Quantities,
+    by_framework: Holdings,
 }
 
 pub(super) struct Candidate {
@@ -47,8 +47,6 @@ pub(super) struct Candidate {
     in_time: u32,
     /// How many tasks fit if the tasks in `Occupancy::workers` keep running.
     beside_workers: u32,
-    /// How many tasks fit without using resources that another framework would demand back.
-    beside_contested: u32,
     /// How many tasks fit without using the resources that this agent keeps free for other roles' guarantees.
     beside_guarantees: u32,
     /// The resources that the agent needs for its earlier earmarks and for other roles' unused guarantees.
@@ -59,8 +57,7 @@ pub(super) struct Candidate {
     victims: Quantities,
     is_avoided: bool,
     wastes_gpus: bool,
-    /// Whether the resources would come from a [`Source`] that the search does not prefer.
-    has_wrong_source: bool,
+    pub(super) sources: Sources,
 }
 
 /// The cost of one more task on an agent. Lower is better, and earlier fields weigh more.
@@ -75,15 +72,14 @@ pub(super) struct Cost {
     /// Stopping one task (a victim) can make room for several new tasks. So the search prefers an agent on which it
     /// already needs victims.
     is_first_with_victims: bool,
-    waits_for_wrong_source: bool,
-    waits_for_contested: bool,
+    loss: Loss,
     /// How much the agent lacks of the scarcest resource, in thousandths of what one task needs of that resource.
     lack: u64,
 }
 
 impl Candidate {
     /// Returns the cost of one more task on this agent, or `None` if no further task fits.
-    pub(super) fn next_cost(&self) -> Option<Cost> {
+    pub(super) fn next_cost(&self, shares: &FairShares, search: &Search<'_>) -> Option<Cost> {
         let need = &self.choice.need;
         let tasks = self.choice.tasks + 1;
         if tasks > self.most.min(self.in_time) {
@@ -92,8 +88,11 @@ impl Candidate {
         let lack = self.claimed.plus(&need.times(tasks)).minus(&self.unused);
         let lack_after_stops = lack.minus(&self.stopping);
         let needs_victims = thousandths(&lack_after_stops, need) > 0;
-        let waits_for_ends = thousandths(&lack_after_stops.minus(&self.victims), need) > 0;
+        let lack_after_victims = lack_after_stops.minus(&self.victims);
+        let waits_for_ends = thousandths(&lack_after_victims, need) > 0;
         let has_victims = !self.claimed.plus(&need.times(tasks - 1)).fits_in(&self.unused);
+        let loss =
+            if waits_for_ends { self.sources.loss(shares, search, &lack_after_victims) } else { Loss::default() };
         Some(Cost {
             moves_guarantees: tasks > self.beside_guarantees,
             is_avoided: self.is_avoided,
@@ -102,8 +101,7 @@ impl Candidate {
             needs_victims,
             is_first_with_victims: needs_victims && !waits_for_ends && !has_victims,
             wastes_gpus: self.wastes_gpus,
-            waits_for_wrong_source: waits_for_ends && self.has_wrong_source,
-            waits_for_contested: waits_for_ends && tasks > self.beside_contested,
+            loss,
             lack: thousandths(&lack, need),
         })
     }
@@ -116,7 +114,7 @@ impl Candidate {
 }
 
 /// Divides `lack` by `need` for each resource, and returns the largest result in thousandths.
-fn thousandths(lack: &Quantities, need: &Quantities) -> u64 {
+pub(super) fn thousandths(lack: &Quantities, need: &Quantities) -> u64 {
     let parts = need.iter().map(|(name, amount)| lack.get(name).milli().saturating_mul(1000).div_ceil(amount.milli()));
     parts.max().unwrap_or(0)
 }
@@ -202,15 +200,11 @@ impl Planner {
             None if priority == Priority::Guarantee => most,
             None => tasks_in(&need, &capacity.minus(&tasks.old)).saturating_sub(others.own),
         };
-        let own_tasks = tasks.by_framework.get(&(search.framework.clone(), role.clone()));
-        let has_own_room = own_tasks.is_some_and(|own| need.fits_in(own));
-        let source = if has_own_room { Source::OwnTasks } else { Source::OtherFrameworks };
         Some(Candidate {
-            has_wrong_source: source != search.source,
+            sources: Sources::new(&pass.shares, search, &need, &tasks.by_framework, &others.earlier),
             most,
             in_time,
             beside_workers: tasks_in(&need, &capacity.minus(&tasks.workers).minus(&claimed)),
-            beside_contested: tasks_in(&need, &capacity.minus(&tasks.contested).minus(&claimed)),
             beside_guarantees: tasks_in(&need, &capacity.minus(&guarantees)).saturating_sub(others.own),
             claimed,
             unused,
@@ -229,14 +223,16 @@ impl Planner {
         })
     }
 
-    /// Stores the agent's `Occupancy` in the pass, unless the pass already has it. Adds the visited tasks
-    /// to `pass.steps`.
+    /// Stores the agent's `Occupancy` in the pass, unless the pass already has it. Adds the tasks or
+    /// frameworks that the search visits on the agent to `pass.steps`.
     fn sum_up_tasks(&self, cluster: Cluster<'_>, pass: &mut Pass, id: &AgentId, agent: &Agent, search: &Search<'_>) {
         if !pass.occupancy.contains_key(id) {
             pass.steps += agent.tasks.len();
             pass.occupancy.insert(id.clone(), self.occupancy(cluster, pass, agent));
         } else if search.comparison.is_some() {
             pass.steps += agent.tasks.len();
+        } else {
+            pass.steps += pass.occupancy[id].by_framework.count();
         }
     }
 
@@ -312,7 +308,7 @@ impl Planner {
             } else if is_worker && self.is_releasable(cluster, &pass.shares, key) {
                 occupancy.releasable.add(&resources);
             } else {
-                occupancy.by_framework.entry((key.framework.clone(), task.role.clone())).or_default().add(&resources);
+                occupancy.by_framework.add_task(&key.framework, &task.role, &resources.quantities());
                 if cluster.age_of(task) >= cluster.config.keep_room_for && self.latest_end(cluster, key, task).is_none()
                 {
                     occupancy.old.add(&resources);
@@ -323,11 +319,6 @@ impl Planner {
                 if is_reclaimable {
                     occupancy.reclaimable.add(&resources);
                 }
-            }
-        }
-        for ((framework, role), used) in &occupancy.by_framework {
-            if pass.shares.waits_within_share(framework, role, used) {
-                occupancy.contested.join(used);
             }
         }
         for executor in agent.executors.values() {

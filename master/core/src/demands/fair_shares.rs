@@ -230,12 +230,10 @@ impl FairShares {
         share > fair + ROUNDING
     }
 
-    /// Whether the framework has demands and is not above its fair share. If such a framework loses resources, it gets
-    /// an earmark to win them back.
-    pub(super) fn waits_within_share(&self, framework: &FrameworkId, role: &Role, about: &Quantities) -> bool {
+    /// Whether the framework has demands that more resources would help.
+    pub(super) fn has_demands(&self, framework: &FrameworkId, role: &Role) -> bool {
         let member = self.members.get(&(framework.clone(), role.clone()));
-        let wanted = member.and_then(|member| member.wanted.as_ref());
-        wanted.is_some_and(|wanted| !wanted.is_empty()) && !self.is_above(framework, role, about)
+        member.and_then(|member| member.wanted.as_ref()).is_some_and(|wanted| !wanted.is_empty())
     }
 
     /// Whether the framework would still have its fair share without these amounts.
@@ -247,8 +245,18 @@ impl FairShares {
     /// The fraction of its fair share that the framework uses or has earmarked. The planner serves the framework with
     /// the lowest fraction first.
     pub(super) fn rank(&self, framework: &FrameworkId, role: &Role) -> u128 {
-        let (share, fair) =
-            self.share_and_fair(framework, role, &Quantities::default(), |member| member.used.plus(&member.claimed));
+        self.rank_with(framework, role, &Quantities::default(), |member| member.used.plus(&member.claimed))
+    }
+
+    /// The fraction of its fair share that the framework would have with `amounts`. GPUs count if `about` has some.
+    pub(super) fn rank_with(
+        &self,
+        framework: &FrameworkId,
+        role: &Role,
+        about: &Quantities,
+        amounts: impl Fn(&Member) -> Quantities,
+    ) -> u128 {
+        let (share, fair) = self.share_and_fair(framework, role, about, amounts);
         share * WHOLE / fair.max(1)
     }
 

@@ -30,6 +30,7 @@ mod release;
 mod replacements;
 pub(crate) mod role_shares;
 mod serve;
+mod sources;
 pub(crate) mod timing;
 mod trials;
 mod turns;

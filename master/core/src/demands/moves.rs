@@ -7,10 +7,11 @@
 use super::{
     Planner,
     change::ClusterChange,
-    earmark::{EarmarkId, Priority, State},
+    earmark::{EarmarkId, Priority, State, need_of},
     pass::Pass,
     pending::{Obstacle, PendingDemand, Right},
-    placement::{Choice, Search, Source},
+    placement::{Choice, Search},
+    sources::rank_of,
     timing::{ANSWER_TIME, REPEAT_EVERY, RETURN_WITHIN, USE_WITHIN},
     wait_times::Wait,
 };
@@ -179,8 +180,9 @@ impl Planner {
     ) -> Option<Vec<Choice>> {
         let waiting = &self.lists[framework].waiting[id];
         let priority = comparison.group[0].priority;
-        let search =
-            Search { framework, waiting, priority, source: Source::OtherFrameworks, comparison: Some(comparison) };
+        let moving = need_of(self.earmarks.in_group(comparison.group));
+        let rank = rank_of(&pass.shares, framework, waiting, priority, &moving);
+        let search = Search { framework, waiting, priority, rank, comparison: Some(comparison) };
         let choices = self.choose_agents(cluster, pass, &search, waiting.tasks_at_once()).ok()?;
         let present: BTreeSet<_> = self.earmarks.in_group(comparison.group).map(|earmark| &earmark.agent).collect();
         if choices.iter().all(|choice| present.contains(&choice.agent)) {

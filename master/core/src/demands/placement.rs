@@ -25,21 +25,12 @@ pub(super) const EARMARKS_MAX: u32 = 256;
 /// larger cluster.
 const CANDIDATES_MIN: usize = 48;
 
-/// Whose tasks a new earmark should wait for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Source {
-    /// The framework's share should grow, so the earmark must take resources from other frameworks' tasks.
-    OtherFrameworks,
-    /// The framework is as near to its fair share as whole tasks allow, so the earmark should wait for the framework's
-    /// own tasks. If it took resources from other frameworks, those frameworks would have to take them back.
-    OwnTasks,
-}
-
 pub(super) struct Search<'a> {
     pub(super) framework: &'a FrameworkId,
     pub(super) waiting: &'a PendingDemand,
     pub(super) priority: Priority,
-    pub(super) source: Source,
+    /// The fraction of its fair share that the framework has. The search avoids leaving another framework with less.
+    pub(super) rank: u128,
     /// This is set if the search looks for better agents for existing earmarks. Such a search counts only the resources
     /// of tasks that end soon enough.
     pub(super) comparison: Option<&'a Comparison<'a>>,
@@ -84,7 +75,7 @@ impl Planner {
         let mut candidates = self.candidates(cluster, pass, search, tasks as usize + CANDIDATES_MIN);
         let mut costs = BinaryHeap::new();
         for (index, candidate) in candidates.iter().enumerate() {
-            if let Some(cost) = candidate.next_cost() {
+            if let Some(cost) = candidate.next_cost(&pass.shares, search) {
                 costs.push(Reverse((cost, index)));
             }
         }
@@ -93,11 +84,11 @@ impl Planner {
             && let Some(Reverse((cost, index))) = costs.pop()
         {
             candidates[index].add_task(&cost);
-            if let Some(cost) = candidates[index].next_cost() {
+            if let Some(cost) = candidates[index].next_cost(&pass.shares, search) {
                 costs.push(Reverse((cost, index)));
             }
             placed += 1;
-            pass.steps += 1;
+            pass.steps += 1 + candidates[index].sources.steps();
             // Only the first task may take resources that an agent keeps free for guarantees. Otherwise, a long queue
             // of tasks would scatter the guarantees over many agents.
             if !is_gang && costs.peek().is_some_and(|Reverse((next, _))| next.moves_guarantees) {

@@ -7,8 +7,9 @@ use super::{
     fair_shares::FairShares,
     pass::Pass,
     pending::{Obstacle, PendingDemand, Right},
-    placement::{Choice, EARMARKS_MAX, Search, Source},
+    placement::{Choice, EARMARKS_MAX, Search},
     priority::{Claim, guaranteeing_role},
+    sources::rank_of,
     timing::UPDATE_TIME,
 };
 use crate::state::cluster::Cluster;
@@ -148,8 +149,8 @@ impl Planner {
             }
             _ => (first?, (1..most).find(|earlier| priority_after(*earlier) != first).unwrap_or(most)),
         };
-        let source = source_of(&pass.shares, framework, waiting, priority);
-        let search = Search { framework, waiting, priority, source, comparison: None };
+        let rank = rank_of(&pass.shares, framework, waiting, priority, &Quantities::default());
+        let search = Search { framework, waiting, priority, rank, comparison: None };
         let choices = self.choose_agents(cluster, pass, &search, tasks)?;
         if choices.is_empty() {
             return Err(Obstacle::NoAgents);
@@ -173,8 +174,8 @@ impl Planner {
             Err(Obstacle::FairShare | Obstacle::Turn) => Priority::FairShare,
             expected => expected?,
         };
-        let source = source_of(&pass.shares, framework, waiting, expected);
-        let search = Search { framework, waiting, priority: expected, source, comparison: None };
+        let rank = rank_of(&pass.shares, framework, waiting, expected, &nothing);
+        let search = Search { framework, waiting, priority: expected, rank, comparison: None };
         let choices = self.choose_agents(cluster, pass, &search, tasks)?;
         if choices.is_empty() {
             return Err(Obstacle::NoAgents);
@@ -188,15 +189,6 @@ impl Planner {
         };
         Ok(Grant { priority, choices })
     }
-}
-
-/// Decides whose tasks the demand's next earmarks should wait for. An earmark for a guarantee may take the framework
-/// beyond its fair share.
-fn source_of(shares: &FairShares, framework: &FrameworkId, waiting: &PendingDemand, priority: Priority) -> Source {
-    let need = waiting.demand.resources.times(waiting.tasks_at_once());
-    let should_grow = priority == Priority::Guarantee
-        || shares.approaches_share(framework, &waiting.role, &Quantities::default(), &need);
-    if should_grow { Source::OtherFrameworks } else { Source::OwnTasks }
 }
 
 fn total_need(choices: &[Choice]) -> Quantities {

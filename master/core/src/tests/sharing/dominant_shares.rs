@@ -1,7 +1,7 @@
 //! Roles with endless queues of different tasks get the shares of dominant resource fairness (DRF).
 
 use super::*;
-use proptest::{prelude::*, sample::select};
+use proptest::{option, prelude::*, sample::select};
 use std::collections::BTreeSet;
 
 at_three_scales![tasks_that_fill_an_agents_memory_get_half_of_the_agents,];
@@ -71,13 +71,19 @@ impl Shape {
         }
     }
 
+    /// The dominant share of a role that runs so many tasks.
+    fn share(&self, role: usize, count: f64) -> f64 {
+        let task = self.tasks[role];
+        let cpus = f64::from(task.cpus) / f64::from(self.agent.cpus);
+        let mem = f64::from(task.mem) / f64::from(self.agent.mem);
+        count * cpus.max(mem) / self.agents as f64
+    }
+
     /// The lowest dominant share of any role, if the roles run so many tasks.
-    fn lowest_share(&self, counts: &[f64]) -> f64 {
+    fn lowest_share(&self, counts: &[u32]) -> f64 {
         let mut lowest = f64::MAX;
-        for (count, task) in counts.iter().zip(&self.tasks) {
-            let cpus = f64::from(task.cpus) / f64::from(self.agent.cpus);
-            let mem = f64::from(task.mem) / f64::from(self.agent.mem);
-            lowest = lowest.min(count * cpus.max(mem) / self.agents as f64);
+        for (role, count) in counts.iter().enumerate() {
+            lowest = lowest.min(self.share(role, f64::from(*count)));
         }
         lowest
     }
@@ -142,15 +148,54 @@ fn two_roles_below_their_shares_take_room_from_the_third() {
     assert_mean_tasks(&Shape { agents: 6, agent, tasks }, [8.0, 2.0, 2.0]);
 }
 
+/// The role with the largest tasks is barely above a third, and the others are barely below it.
+#[test]
+fn a_small_task_does_not_displace_one_of_two_large_tasks() {
+    SCALE.set(150);
+    let agent = Size { cpus: 8, mem: 8192 };
+    let tasks = vec![Size { cpus: 1, mem: 2048 }, Size { cpus: 1, mem: 7000 }, Size { cpus: 4, mem: 4000 }];
+    assert_mean_tasks(&Shape { agents: 5, agent, tasks }, [6.0, 2.0, 3.0]);
+}
+
+/// Three large tasks are less than half. But a fourth would leave the other role less than these three are.
+#[test]
+fn a_large_task_does_not_take_room_that_would_be_taken_back() {
+    SCALE.set(150);
+    let agent = Size { cpus: 8, mem: 8192 };
+    let tasks = vec![Size { cpus: 1, mem: 1024 }, Size { cpus: 1, mem: 7000 }];
+    assert_mean_tasks(&Shape { agents: 6, agent, tasks }, [27.0, 3.0]);
+}
+
+/// The only agent that can take the wide task leaves the other role with one CPU of eight.
+#[test]
+fn a_demand_below_its_share_starts_even_if_another_role_falls_behind() {
+    SCALE.set(150);
+    let mut cluster = Cluster::new(2);
+    let first = cluster.agents[0].id.clone();
+    cluster.add("jobs", 3, "cpus:1", FOREVER).demand.agents = [first].into();
+    cluster.run(1);
+    cluster.add("small", 100_000, "cpus:1", 4);
+    cluster.run_scaled(20);
+    cluster.get("jobs").demand = Demand::new("wide", &"cpus:4".parse().unwrap(), 1);
+    assert!(cluster.until_running("jobs", 4) <= scaled(12));
+}
+
 fn sizes(cpus: &'static [u32], mem: &'static [u32]) -> impl Strategy<Value = Size> {
     (select(cpus), select(mem)).prop_map(|(cpus, mem)| Size { cpus, mem })
 }
 
-/// One role has small tasks, and the tasks of the other need much memory. Either may arrive first.
+/// One role has small tasks, and the tasks of another need much memory. The tasks of a third role may need many CPUs.
+/// The roles arrive in any order.
 fn shapes() -> impl Strategy<Value = Shape> {
     let small = sizes(&[1, 2], &[512, 1024, 2048]);
     let large = sizes(&[1, 2, 3], &[6000, 7000, 8000]);
-    let tasks = (small, large).prop_map(|(small, large)| vec![small, large]).prop_shuffle();
+    let wide = option::of(sizes(&[2, 3, 4], &[512, 2048, 4000]));
+    let tasks = (small, large, wide).prop_map(|(small, large, wide)| {
+        let mut tasks = vec![small, large];
+        tasks.extend(wide);
+        tasks
+    });
+    let tasks = tasks.prop_shuffle();
     let agent = select(vec![4, 8]).prop_map(|cpus| Size { cpus, mem: 8192 });
     (3..=6_usize, agent, tasks).prop_map(|(agents, agent, tasks)| Shape { agents, agent, tasks })
 }
@@ -158,12 +203,18 @@ fn shapes() -> impl Strategy<Value = Shape> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 16, max_shrink_iters: 8, ..ProptestConfig::default() })]
 
-    /// DRF maximises the lowest share. Kept room is idle for a while, so the roles do not quite reach that.
+    /// DRF maximises the lowest share. Kept room is idle for a while, so the roles do not quite reach that. The best
+    /// packing of three roles can need several tasks to change agents together. A role with three or more tasks may
+    /// then lack one.
     #[test]
     fn the_lowest_share_is_near_the_best_that_can_be_packed(shape in shapes()) {
         SCALE.set(150);
         let means = shape.mean_tasks();
-        let fair: Vec<_> = shape.fair_tasks().into_iter().map(f64::from).collect();
-        prop_assert!(shape.lowest_share(&means) >= 0.75 * shape.lowest_share(&fair), "{means:?} instead of {fair:?}");
+        let fair = shape.fair_tasks();
+        for (role, &mean) in means.iter().enumerate() {
+            let is_near = shape.share(role, mean) >= 0.8 * shape.lowest_share(&fair);
+            let lacks_only_one = fair.len() == 3 && fair[role] >= 3 && mean >= 0.95 * f64::from(fair[role] - 1);
+            prop_assert!(is_near || lacks_only_one, "{means:?} instead of {fair:?}");
+        }
     }
 }
