@@ -237,18 +237,16 @@ pub(super) async fn why_with_numbers(
     if numbers.code == IMPOSSIBLE {
         return format!("{why}: {}", numbers.text);
     }
-    let ahead = view.jobs.get(&id).and_then(|job| job_ahead(view, caller, job));
-    let mut reasons = Vec::new();
-    // The master does not know the order of the queue, so it cannot say why a job that fits has to wait for another.
-    if ahead.is_none() || !numbers.has_free_resources() {
-        reasons.extend(masters_reason(term, view, identity, id, numbers).await);
-    }
-    if let Some(first) = ahead {
-        reasons.push(format!(
-            "resources are kept for {first}; this job can only use them if its time limit ends before that job starts"
-        ));
-    }
-    if reasons.is_empty() { why.to_owned() } else { format!("{why}: {}", reasons.join("; ")) }
+    let Some(first) = view.jobs.get(&id).and_then(|job| job_ahead(view, caller, job)) else {
+        let reason = masters_reason(term, view, identity, id, numbers).await;
+        return reason.map_or_else(|| why.to_owned(), |reason| format!("{why}: {reason}"));
+    };
+    // The master does not know the order of the queue, so only its numbers about a shortage help here.
+    let shortage = if numbers.has_free_resources() { String::new() } else { format!("{}; ", numbers.text) };
+    format!(
+        "{why}: {shortage}resources are kept for {first}; this job can only use them if its time limit ends before that \
+         job starts"
+    )
 }
 
 /// Combines the master's numbers for one task with what it says of the job's demand.
