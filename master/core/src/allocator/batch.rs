@@ -14,8 +14,8 @@ pub(crate) struct Batch {
     offers: Vec<Offer>,
     details: Vec<OfferDetails>,
     weight: usize,
-    /// The master sends the event only after this log entry is committed. The entry is the latest write
-    /// about any agent in the batch.
+    /// The master sends the event only after this log entry is stored. The entry is the latest one about any agent in
+    /// the batch, so no scheduler learns of an agent that a failover could forget.
     after: Option<LogIndex>,
 }
 

@@ -1,5 +1,6 @@
-//! Offers resources that the planner has saved for a framework, either in an earmark or by reserving a whole agent. The
-//! offer goes to that framework, or to a borrower whose tasks will end before the resources are needed.
+//! Offers resources that the planner has kept for a framework, either in an earmark or by reserving a whole
+//! agent. The offer goes to that framework, or to another framework whose tasks will end before the resources
+//! are needed (backfill).
 
 use super::search::Candidate;
 use crate::{
@@ -40,9 +41,9 @@ impl Master {
             .find_map(|(framework, demand)| self.backfill_offer(id, agent, &idle, framework, demand))
     }
 
-    /// Whether the master should offer the earmark's resources to the earmark's framework now. A gang's complete
-    /// resources are offered only once, until the planner marks the whole gang as ready again. An incomplete earmark is
-    /// offered only if its demand sets `offer_parts`.
+    /// Whether the master should offer the earmark's resources to the earmark's framework now. A gang needs all its
+    /// offers at once, so they are only repeated together, when the planner sets its earmarks to `Ready` again. An
+    /// earmark that still lacks resources is only offered if its demand sets `offer_parts`.
     fn goes_to_owner(&self, earmark: &Earmark) -> bool {
         let Some(waiting) = self.planner.demand_of(earmark) else { return true };
         if earmark.is_ready() {
@@ -84,8 +85,8 @@ impl Master {
         let time = waiting.demand.time_limit?.saturating_add(ANSWER_TIME);
         let can_lend = |(id, earmark): &&(EarmarkId, &Earmark)| {
             !waiting.earmarks.contains(id)
-                // A framework has only one filter per agent. Without this wait, the master could alternate for ever
-                // between offering the framework its earmarked resources and lending it the same resources.
+                // A framework can borrow from its own earmark. The two kinds of offers would then alternate for ever
+                // without this wait, because declining one replaces the filter against the other.
                 && (earmark.framework != *framework || self.now.monotonic.since(earmark.offered_at) >= REPEAT_EVERY)
                 && self.planner.demand_of(earmark).is_none_or(|lender| !lender.delayed_by.contains(framework))
                 && (self.roles.reclaimable(role).is_some() || self.roles.reclaimable(&earmark.role).is_none())

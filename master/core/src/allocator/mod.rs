@@ -4,9 +4,12 @@
 //! a framework wants offers again, or if a role's headroom has grown. Headroom is how much more a role may get under
 //! the limits and guarantees.
 //!
-//! When a framework can get no offer of an agent, the allocator remembers this refusal until its cause ends. So an idle
-//! round costs nothing. A refusal is one bit in a set of [`Slots`]. Such a set contains the slot of a role only if the
-//! set contains all active frameworks below that role.
+//! When a framework can get no offer of an agent, the allocator records a refusal. Later rounds skip the framework on
+//! that agent until the cause of the refusal ends, so a round costs nothing if nothing has changed.
+//!
+//! Each framework and role has a number in the ranking, called its slot, and a refusal is one bit in a set of
+//! [`Slots`]. The bit of a role is only set if the bits of all active frameworks below the role are set. A search can
+//! then skip the whole role.
 
 mod batch;
 mod kept;
@@ -38,7 +41,7 @@ pub struct RoundReport {
     pub offers: usize,
 }
 
-/// The results of earlier allocation rounds. In addition, each agent stores its own [`Refusals`].
+/// The state that the allocator remembers between rounds. In addition, each agent stores its own [`Refusals`].
 #[derive(Debug, Default)]
 pub(crate) struct Allocator {
     /// The frameworks that rounds skip on every agent. Such a framework has let offers expire, holds as many offers as
@@ -47,20 +50,20 @@ pub(crate) struct Allocator {
     waiting: Waiting,
     /// The unreserved free resources of the cluster after the last round.
     free: Quantities,
-    /// The value of [`crate::roles::Roles::need_changes`] before the last round made its ordinary offers.
+    /// The value of [`crate::roles::Roles::need_changes`] when the last round began to offer free resources. A
+    /// different value means that the resources which must stay free for guarantees have changed.
     need_changes: u64,
 }
 
 impl Allocator {
-    /// Whether other roles' guarantees block a waiting role, and that role may be allowed more resources
-    /// than in the last round.
+    /// Whether a role that is blocked by other roles' guarantees may be allowed more than in the last round. This can
+    /// happen if the unmet guarantees have changed, or if more resources are free.
     pub(crate) fn may_have_more_headroom(&self, master: &Master) -> bool {
         !self.waiting.behind_guarantees.is_empty()
             && (self.need_changes != master.roles.need_changes() || !master.agents.free.fits_in(&self.free))
     }
 
-    /// Finds the frameworks in `roles` that waited because their role's headroom was too small for any offer, and that
-    /// now have enough headroom. Removes them from the waiting list and returns them.
+    /// Removes and returns the waiting frameworks in `roles` whose role now has enough headroom for an offer.
     fn take_unblocked(&mut self, master: &Master, roles: &BTreeSet<Role>) -> Vec<(FrameworkId, Slot)> {
         let mut woken = Vec::new();
         for role in roles {
@@ -99,8 +102,8 @@ impl Master {
         self.allocator = allocator;
     }
 
-    /// Forgets which frameworks can get no offer of the agent. The agent is lost, or has registered again
-    /// and may have changed.
+    /// Forgets which frameworks can get no offer of the agent. This is needed after a change that [`Refusals`] cannot
+    /// notice by itself, such as new attributes or a reservation for a period.
     pub(crate) fn forget_refusals(&mut self, id: &AgentId) {
         if let Some(agent) = self.agents.change_unseen(id) {
             std::mem::take(&mut agent.refusals).clear(id, &mut self.allocator.waiting);

@@ -14,8 +14,8 @@ use std::{
 pub(super) struct Round<'a> {
     master: &'a mut Master,
     allocator: &'a mut Allocator,
-    /// The frameworks that may take offers even of agents that have not changed since the last round. The value lists
-    /// the framework's slots in the ranking.
+    /// The frameworks that want offers again, for example after a revive. The round also tries the unchanged agents for
+    /// them. The value lists the framework's slots in the ranking, one for each role.
     wanting: BTreeMap<FrameworkId, Vec<Slot>>,
     /// The frameworks that got offers in this round, ordered by when each framework got its first offer.
     served: Vec<FrameworkId>,
@@ -82,9 +82,10 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Offers the agents that have not changed since the last round. A framework that has let its offers expire gets
-    /// only one offer at a time. The search for that offer begins after the agent of the framework's last expired
-    /// offer. So the framework sees every agent in turn, which matters if it can use only one of them.
+    /// Offers the agents that have not changed since the last round to the frameworks in `wanting`.
+    ///
+    /// A framework that has let its offers expire gets only one offer at a time, and may be unable to use most agents.
+    /// So its search begins after the agent of its last expired offer, and it sees every agent in turn.
     fn serve_wanting(&mut self, changed: &BTreeMap<AgentId, Handle>) {
         let mut taking = Vec::new();
         let mut resuming = BTreeSet::new();
@@ -145,8 +146,8 @@ impl<'a> Round<'a> {
             let takes_all = candidate.resources == agent.free;
             self.offer(id, candidate, None);
             if takes_all {
-                // Another search would see no free resources and clear the agent's refusals. Those refusals are valid
-                // again if the framework declines this offer.
+                // Another search would see that the free resources have changed, and clear the agent's refusals.
+                // Stopping here preserves the refusals, which hold again if the framework declines this offer.
                 break;
             }
         }
@@ -226,9 +227,9 @@ impl<'a> Round<'a> {
     }
 }
 
-/// Whether the offer has resources that are reserved for a role above the offer's role. Such resources
-/// count towards a guarantee without using up unreserved resources. So only this kind of offer lets other
-/// roles get more than before the offer.
+/// Whether the offer has resources that are reserved for a role above the offer's role. Such an offer can meet a
+/// guarantee without taking unreserved resources. So it is the only kind of offer that can increase the headroom of
+/// other roles.
 fn has_inherited_reservation(offer: &Offer) -> bool {
     offer
         .resources

@@ -15,7 +15,8 @@ const MEM_MIN: Scalar = Scalar::from_units(32);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum WhyNot {
     Constraint,
-    /// The agent has a failing condition, and the framework has launched a task there that the condition affects.
+    /// The agent reports a fault (a condition), and the framework has nevertheless launched a task there that the
+    /// fault affects.
     Condition,
     /// Another framework has reserved the agent for a period.
     Reserved,
@@ -60,7 +61,7 @@ impl Headroom {
         self.limit.get(name).into_iter().chain(self.spare.get(name)).min()
     }
 
-    /// Whether the headroom is larger than this amount.
+    /// Whether the headroom for the resource `name` is unlimited or larger than `amount`.
     pub(super) fn exceeds(&self, name: &ResourceName, amount: Scalar) -> bool {
         self.get(name).is_none_or(|bound| bound > amount)
     }

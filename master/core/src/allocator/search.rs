@@ -60,8 +60,8 @@ impl Search<'_> {
         Some(members.order()[found])
     }
 
-    /// Returns the first framework below `slot` that can get an offer. If there is none, later searches may
-    /// skip the slot.
+    /// Returns the first framework that can get an offer in the part of the ranking below `slot`. If there is none,
+    /// this may mark the slot so that later searches skip it.
     fn first_below(&mut self, slot: Slot) -> Option<Candidate> {
         let candidate = match self.ranking.member(slot) {
             Member::FrameworksOf(role) => {
@@ -95,9 +95,9 @@ impl Search<'_> {
         None
     }
 
-    /// Returns the first framework below `parent` that can get an offer. `may_wait` says whether the role's headroom is
-    /// smaller than the agent's free resources. The search sets `may_wait` to false after it has recorded that the
-    /// agent waits for more headroom, so it records this only once.
+    /// Returns the first framework below `parent` that can get an offer. `may_wait` is true if more headroom would
+    /// let the role take more of this agent. The search clears `may_wait` once it has listed the agent as waiting
+    /// for that headroom.
     fn among_frameworks(
         &mut self,
         role: &Role,

@@ -8,13 +8,14 @@ use crate::{
 use proto_types::{AgentId, FrameworkId, Resources, Role, resources::Limits};
 use std::collections::BTreeMap;
 
-/// The frameworks that can get no offer of one agent. An entry holds until the agent's free resources change, the
-/// framework is activated, the framework's filter ends, or the headroom of the framework's role grows.
+/// The frameworks that can get no offer of one agent. A framework stays listed until the agent's free resources change,
+/// the framework resumes taking offers, its filter ends, or its role's headroom grows.
 #[derive(Debug, Default)]
 pub(crate) struct Refusals {
     pub(super) slots: Slots,
     free: Resources,
-    /// The ranking's count of activations when `update` last ran.
+    /// The ranking's count of activations when `update` last ran. A framework is activated when it can take offers
+    /// again, so `update` forgets the refusals of the frameworks that were activated later.
     activations: u64,
     /// The headroom that each role had when its frameworks were skipped. A role's refusals end when the role's headroom
     /// exceeds the stored bounds.
@@ -61,7 +62,7 @@ impl Refusals {
         });
     }
 
-    /// Records that a framework of the role would get an offer if the role had more headroom.
+    /// Records that a framework of the role would get an offer of this agent if the role had more headroom.
     pub(super) fn wait_for_headroom(&mut self, agent: &AgentId, role: &Role, room: &Headroom, waiting: &mut Waiting) {
         let bounds = self.bounds.entry(role.clone()).or_default();
         waiting.remove_agent(role, agent, bounds);

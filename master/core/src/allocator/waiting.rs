@@ -89,8 +89,8 @@ impl Waiting {
         }
     }
 
-    /// Removes and returns a waiting agent from which the role may now get more resources than at the
-    /// allocator's last attempt.
+    /// Removes and returns one waiting agent for which the role's headroom has grown since the allocator last
+    /// tried the agent.
     pub(super) fn pop_agent(&mut self, role: &Role, room: &Headroom) -> Option<AgentId> {
         self.roles.get(role)?;
         let mut lists = self.waiters(role, room).agents.iter_mut();

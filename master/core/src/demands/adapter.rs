@@ -59,7 +59,7 @@ impl Master {
         self.plan(Planner::place_guarantees);
     }
 
-    /// When a task ends or is replaced, this saves the task's resources for the same framework.
+    /// Keeps the resources of ended and replaced tasks for the frameworks that ran those tasks.
     fn keep_own_room(&mut self) {
         for framework in self.planner.busy_frameworks() {
             for place in self.planner.unassign_places(&framework) {
@@ -69,8 +69,8 @@ impl Master {
         }
     }
 
-    /// Makes earmarks, which save resources for waiting tasks, in fair order. Then moves existing earmarks to agents
-    /// where the wait is shorter.
+    /// Makes earmarks for the waiting demands, in fair order. Then moves existing earmarks to agents where the
+    /// wait is shorter.
     fn make_earmarks(&mut self, pass: &mut Pass) {
         self.plan(|planner, cluster| planner.remove_newly_guaranteed(cluster, &pass.shares));
         for (framework, index) in self.planner.demands_in_fair_order(self.as_cluster(), &pass.shares) {
@@ -83,8 +83,8 @@ impl Master {
         self.plan(|planner, cluster| planner.finish_search(cluster, pass));
     }
 
-    /// Gives the free resources of each changed agent to the agent's earmarks, which save them for waiting tasks. The
-    /// master calls this after every input, so no offer or launch can take the resources first.
+    /// Gives the free resources of each changed agent to the agent's earmarks. The master calls this after every input,
+    /// so no offer or launch can take the resources first.
     pub(crate) fn keep_room(&mut self) {
         while let Some(agent) = self.agents.to_keep.first().cloned() {
             self.fill_earmarks(&agent);

@@ -1,4 +1,4 @@
-//! Implements backfill. While the master saves resources for a waiting demand, it lends those resources to short tasks
+//! Implements backfill. While the master keeps resources for a waiting demand, it lends those resources to short tasks
 //! that will end before the demand can start.
 
 use super::{
@@ -20,12 +20,12 @@ use proto_types::{
     wording::span,
 };
 
-/// At most this many demands may borrow the resources that an agent saves for other demands. The demands with the
-/// shortest tasks come first.
+/// At most this many demands in the cluster may borrow kept resources at a time. The demands with the shortest time
+/// limits come first.
 const BACKFILL_MAX: usize = 32;
 
 impl Planner {
-    /// Chooses the demands that may borrow resources which are saved for other demands. Also records, in each earmark,
+    /// Chooses the demands that may borrow resources which are kept for other demands. Also records, in each earmark,
     /// when the earmark needs its resources back.
     pub(super) fn plan_backfill(&mut self, cluster: Cluster<'_>) -> Vec<ClusterChange> {
         self.period_starts.retain(|_, start| *start > cluster.now.wall);
@@ -76,14 +76,14 @@ impl Planner {
             && (waiting.can_use_room() || may_lack_reserved_agents)
     }
 
-    /// The demands that may borrow resources which are saved for other demands. Earlier demands in the list
+    /// The demands that may borrow resources which are kept for other demands. Earlier demands in the list
     /// borrow first.
     pub(crate) fn borrowers(&self) -> &[(FrameworkId, String)] {
         &self.backfill
     }
 
-    /// Returns the start of the period for which another framework has reserved the agent. Returns `None` if no other
-    /// framework has reserved the agent yet.
+    /// Returns the start of the period for which another framework has reserved the agent, or the present time if that
+    /// period has begun. Returns `None` if no other framework has reserved the agent.
     pub(crate) fn reserved_from(&self, cluster: Cluster<'_>, agent: &AgentId, framework: &FrameworkId) -> Option<Wall> {
         let (owner, _) = cluster.agents.get(agent)?.reserved_for.as_ref()?;
         if owner == framework {

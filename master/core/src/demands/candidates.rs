@@ -17,15 +17,16 @@ use std::collections::BTreeSet;
 /// The resources that an agent's tasks use, grouped by how those resources can become free.
 #[derive(Debug, Default)]
 pub(super) struct Occupancy {
-    /// The resources of services. Waiting for a service does not help, because its resources go to its replacement.
+    /// The resources of service instances. Waiting for an instance to end does not help, because its replacement gets
+    /// its resources.
     services: Quantities,
     /// The resources of tasks that have no time limit and have run longer than [`crate::Config::keep_room_for`]. Such
     /// tasks may never end.
     pub(super) old: Quantities,
     /// The resources of tasks whose framework ends tasks on request (a pool) and is above its fair share.
     releasable: Quantities,
-    /// The resources of tasks whose framework is a pool within its fair share. The master does not ask for these tasks,
-    /// so they may run for as long as the framework does.
+    /// The resources of tasks whose framework is a pool within its fair share. The master does not ask the pool to end
+    /// these tasks, so they may run for as long as the pool does.
     workers: Quantities,
     /// The resources of executors and tasks in reclaimable roles, except the tasks in `releasable` and `stopping`.
     reclaimable: Quantities,
@@ -34,7 +35,8 @@ pub(super) struct Occupancy {
     /// The resources of tasks that have been told to stop. The planner treats these resources as free, so it does not
     /// stop further tasks for the same need.
     stopping: Quantities,
-    /// What each framework uses in each role, apart from services and from stopping or releasable tasks.
+    /// The resources that each framework uses in each role, except the tasks in `services`, `stopping` and
+    /// `releasable`.
     by_framework: Holdings,
 }
 
@@ -42,14 +44,14 @@ pub(super) struct Candidate {
     pub(super) choice: Choice,
     /// How many of the demand's tasks could ever fit on the agent.
     pub(super) most: u32,
-    /// How many tasks fit without waiting for old tasks, which may never end. If the search moves an earmark, this is
-    /// instead how many tasks fit soon enough to justify the move.
+    /// How many tasks fit if the tasks in `Occupancy::old` never end. If the search moves earmarks, this is instead how
+    /// many tasks fit soon enough to justify the move.
     in_time: u32,
     /// How many tasks fit if the tasks in `Occupancy::workers` keep running.
     beside_workers: u32,
     /// How many tasks fit without using the resources that this agent keeps free for other roles' guarantees.
     beside_guarantees: u32,
-    /// The resources that the agent needs for its earlier earmarks and for other roles' unused guarantees.
+    /// The resources that a new earmark must leave to the earmarks ahead of it, and to other roles' unused guarantees.
     claimed: Quantities,
     unused: Quantities,
     stopping: Quantities,
@@ -69,11 +71,11 @@ pub(super) struct Cost {
     waits_for_ends: bool,
     needs_victims: bool,
     wastes_gpus: bool,
-    /// Stopping one task (a victim) can make room for several new tasks. So the search prefers an agent on which it
-    /// already needs victims.
+    /// Whether this would be the first task for which running tasks (victims) must stop on this agent. One victim can
+    /// free enough for several new tasks, so the search prefers an agent that needs victims anyway.
     is_first_with_victims: bool,
     loss: Loss,
-    /// How much the agent lacks of the scarcest resource, in thousandths of what one task needs of that resource.
+    /// How much the agent lacks of the scarcest resource. The value 1000 means as much as one task needs.
     lack: u64,
 }
 
@@ -120,8 +122,8 @@ pub(super) fn thousandths(lack: &Quantities, need: &Quantities) -> u64 {
 }
 
 impl Planner {
-    /// Finds up to `most` agents that could run the demand's tasks. If the search moves earmarks, it first looks at the
-    /// present agents of those earmarks. It then continues with the agent at `pass.cursor`.
+    /// Finds up to `most` agents that could run the demand's tasks, starting with the agent at `pass.cursor`. A search
+    /// that moves earmarks first looks at the agents on which those earmarks are now.
     pub(super) fn candidates(
         &self,
         cluster: Cluster<'_>,
@@ -223,8 +225,8 @@ impl Planner {
         })
     }
 
-    /// Stores the agent's `Occupancy` in the pass, unless the pass already has it. Adds the tasks or
-    /// frameworks that the search visits on the agent to `pass.steps`.
+    /// Computes the agent's `Occupancy` unless the pass already has it. Also adds the search's work on this agent to
+    /// `pass.steps`.
     fn sum_up_tasks(&self, cluster: Cluster<'_>, pass: &mut Pass, id: &AgentId, agent: &Agent, search: &Search<'_>) {
         if !pass.occupancy.contains_key(id) {
             pass.steps += agent.tasks.len();
@@ -273,10 +275,9 @@ impl Planner {
         others
     }
 
-    /// Whether the searching demand may displace `earmark`. This is allowed if the earmark belongs to a
-    /// pool (a framework that ends tasks on request), and the demand's framework would have no larger share
-    /// than the pool. The master asks no pool within its fair share to end tasks, so both frameworks would
-    /// otherwise wait while resources stay idle.
+    /// Whether the searching demand may remove `earmark` and take its resources. The earmark must belong to a pool (a
+    /// framework that ends tasks on request), and the demand's framework must end up with no larger share than the
+    /// pool. Without this rule, both frameworks could wait for the pool's running tasks while resources stay idle.
     fn gives_way(&self, pass: &Pass, id: EarmarkId, earmark: &Earmark, search: &Search<'_>, need: &Quantities) -> bool {
         id.priority == Priority::FairShare
             && search.priority == Priority::FairShare

@@ -17,14 +17,15 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 /// stage lists them.
 #[derive(Debug)]
 pub(crate) enum ClusterChange {
-    /// The agent has a new earmark. From now on, the master fills the agent's earmarks whenever the agent changes.
+    /// The agent has a new earmark. From now on, the master gives free resources to the agent's earmarks whenever the
+    /// agent changes.
     WatchAgent(AgentId),
     /// The agent's last earmark has ended.
     UnwatchAgent(AgentId),
-    /// The master fills the agent's earmarks again, although the agent has not changed.
+    /// The master gives free resources to the agent's earmarks again, although the agent has not changed.
     FillAgain(AgentId),
-    /// An earmark now saves the resources `after` instead of `before`. The master charges saved resources to the
-    /// framework and its role.
+    /// An earmark now keeps the resources `after` instead of `before`. Kept resources count towards the shares and
+    /// limits of the framework and its role.
     Keep {
         agent: AgentId,
         framework: FrameworkId,
@@ -41,10 +42,11 @@ pub(crate) enum ClusterChange {
     OfferAgain(AgentId),
     /// Sets the roles whose unused guarantees the master does not lend to reclaimable roles.
     SetUnlent(BTreeSet<Role>),
-    /// Sets the weight that each listed service has in the allocator's ranking.
+    /// Sets the weight in the allocator's ranking of each framework that works for several users, such as the
+    /// batch framework.
     WeighServices(Vec<(Slot, ByScope<u64>)>),
-    /// The registry stores the framework's demands that reserve agents for a period. `periods` replaces the
-    /// stored list.
+    /// The master stores the framework's demands that reserve agents for a period, so that they survive a failover.
+    /// `periods` replaces the stored list.
     StorePeriods {
         framework: FrameworkId,
         periods: Vec<Demand>,

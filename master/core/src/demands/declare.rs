@@ -106,8 +106,8 @@ impl Planner {
         let mut withdrawn = Vec::new();
         for old in self.demands_of(id) {
             match by_id.get(old.demand.id.as_str()).filter(|(demand, role)| old.continues_as(demand, role)) {
-                // A delayed demand keeps only the earmarks for which the master has killed tasks. If the delay is long,
-                // those earmarks expire too.
+                // A delayed demand cannot launch yet, so it loses its earmarks, except those for which the master has
+                // killed tasks. If the delay is long, those earmarks expire too.
                 Some((demand, _)) if demand.delayed => {
                     withdrawn.extend(old.earmarks.iter().filter(|id| !self.earmarks[**id].has_killed));
                 }
@@ -141,9 +141,9 @@ impl Planner {
         surplus
     }
 
-    /// Prepares for a new session of the framework. The scheduler may come from an earlier release, so the master sends
-    /// it no newer kinds of events until it asks for them. The previous session's demands and saved resources stay for
-    /// a while, so that the framework does not lose those resources in a scheduler failover.
+    /// Prepares for a new session of the framework. The new scheduler may be too old to understand requests to end
+    /// tasks, so it gets none until it asks for them. The previous session's demands and earmarks stay for a while, so
+    /// that the framework keeps its resources in a scheduler failover.
     pub(crate) fn expect_demands(&mut self, id: &FrameworkId, now: Monotonic) {
         let list = self.lists.entry(id.clone()).or_default();
         list.version = None;

@@ -30,15 +30,15 @@ struct Branch {
     wanted: u128,
     /// The branch's limit, as a share of the cluster.
     limit: Option<u128>,
-    /// The least share that the branch gets. This is the share that its services use, or the used part of
-    /// its guarantee.
+    /// The branch gets at least this share, whatever its weight. The minimum covers the running service instances, or
+    /// the used part of a guarantee.
     minimum: u128,
     fair: u128,
 }
 
 struct Leaf {
     branch: usize,
-    /// All that the leaf wants. `share` is the dominant share of these amounts.
+    /// The resources that the leaf wants in total. `share` is the dominant share of these amounts.
     amounts: Quantities,
     share: u128,
 }
@@ -89,10 +89,12 @@ impl<'a> Division<'a> {
         children.map(|child| (child.fair > child.minimum, child.fair)).max().map_or(0, |(_, fair)| fair)
     }
 
-    /// Computes the fair share of each branch. Shares with different dominant resources can add up to more than one
-    /// cluster, so the shares grow until a resource is used up, as in DRF. But the cluster's totals do not show whether
-    /// the tasks fit together on the agents. So the sum of the shares grows only up to `held`, which is the sum of the
-    /// shares of the running tasks.
+    /// Computes the fair share of each branch. `held` is the sum of the dominant shares of all frameworks'
+    /// running tasks.
+    ///
+    /// If one framework mostly needs CPUs and another mostly memory, each can have more than half of the cluster. So
+    /// the shares grow until a resource is used up, as in dominant resource fairness (DRF). But their sum exceeds one
+    /// cluster only as far as `held` does, because only running tasks prove that such tasks fit together on the agents.
     pub(super) fn divide(&mut self, held: u128) {
         self.sum_and_sort();
         self.branches[Self::ROOT].fair = WHOLE.max(self.branches[Self::ROOT].minimum);
@@ -113,8 +115,9 @@ impl<'a> Division<'a> {
         }
     }
 
-    /// Sums the wanted shares and the minimums below each branch. Also sorts the children so that the child that wants
-    /// least relative to its weight comes first. Later children can then divide what earlier children leave.
+    /// Sums the wanted shares and the minimums below each branch. Also sorts each branch's children by how much
+    /// they want relative to their weights. `divide_by_weight` needs the modest children first, to pass their
+    /// unwanted shares on.
     fn sum_and_sort(&mut self) {
         let tree = &mut self.branches;
         for index in (0..tree.len()).rev() {

@@ -1,4 +1,4 @@
-//! An earmark saves resources on one agent for a waiting task. The earmark takes resources as soon as they become free,
+//! An earmark keeps resources on one agent for a waiting task. The earmark takes resources as soon as they become free,
 //! before the allocator can offer them.
 
 use super::timing::USE_WITHIN;
@@ -15,7 +15,7 @@ pub(crate) enum Priority {
     Place,
     Replacement,
     Guarantee,
-    /// The earmark is for a service that is within its fair share.
+    /// The earmark is for a missing instance of a service, and the service's framework is below its fair share.
     Service,
     FairShare,
 }
@@ -30,8 +30,7 @@ pub(crate) enum State {
     Collecting,
     /// The earmark has collected enough, but some of its resources are currently on offer for other tasks.
     Returning,
-    /// The earmark has enough. It belongs to a gang, whose tasks start together, and waits for the gang's
-    /// other earmarks.
+    /// The earmark has enough resources, but other earmarks of the same gang do not have enough yet.
     Full,
     /// A task can start with the earmark's resources. The next offer of those resources ignores the
     /// framework's filters.
@@ -39,15 +38,15 @@ pub(crate) enum State {
     Offered,
 }
 
-/// Every agent gives free resources to its earmarks in the order of these ids. So two gangs (groups of tasks that must
-/// start together) never wait for each other.
+/// On every agent, earmarks get free resources in the order of these ids. Because the order is the same everywhere, two
+/// gangs never each hold resources that the other one waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct EarmarkId {
     pub(crate) priority: Priority,
     pub(super) number: u64,
 }
 
-/// Saves resources on one agent for one waiting task. For a gang, one earmark covers all of the gang's
+/// Keeps resources on one agent for one waiting task. For a gang, one earmark covers all of the gang's
 /// tasks on that agent.
 #[derive(Debug)]
 pub(crate) struct Earmark {
@@ -56,28 +55,30 @@ pub(crate) struct Earmark {
     pub(crate) agent: AgentId,
     pub(crate) purpose: KeptFor,
     pub(crate) need: Quantities,
-    /// The resources that the earmark has saved, except those that are currently on offer.
+    /// The resources that the earmark has collected, except those that are currently on offer.
     pub(crate) kept: Resources,
     pub(crate) offer: Option<KeptOffer>,
     /// The resources that the earmark has taken over from the tasks that its demand replaces. The earmark may keep
     /// these resources even while other roles' guarantees are unmet.
     pub(super) inherited: Quantities,
     pub(crate) state: State,
-    /// Whether the earmark may take resources that the agent keeps free for unused guarantees. The planner then moves
-    /// those guarantees to another agent.
+    /// Whether the earmark may take resources that the agent keeps free for unused guarantees. The planner then keeps
+    /// resources free for those guarantees on another agent.
     pub(super) moves_guarantees: bool,
     /// Whether the master has killed a task on the earmark's agent to meet a guarantee.
     pub(super) has_killed: bool,
     pub(super) made: Monotonic,
-    /// The time by which the scheduler must act. Depending on the earmark, the scheduler must launch a task with the
-    /// saved resources, stop the tasks that it replaces, or demand the resources of its ended task.
+    /// The time by which the scheduler must act to keep the earmark. Depending on the earmark, the scheduler must
+    /// launch a task with the kept resources, stop the tasks that the demand replaces, or set a demand for the
+    /// resources of its ended task.
     pub(super) deadline: Monotonic,
     /// When the earmark's resources were last offered.
     pub(crate) offered_at: Monotonic,
     /// The latest time at which the earmark's demand will be able to start. The planner computes this time only while
     /// other demands could borrow the earmark's resources.
     pub(crate) start: Option<Wall>,
-    /// If the earmark saves the resources of an ended task (a place), the earmark ends at this time at the latest.
+    /// The latest end of an earmark that keeps the resources of an ended task (a place). Other earmarks
+    /// ignore this field.
     pub(super) expires: Monotonic,
 }
 
@@ -130,7 +131,7 @@ impl Earmark {
         self.need.iter().map(|(name, _)| (name.clone(), amounts.get(name))).collect()
     }
 
-    /// The resources that the earmark has saved, including those that are currently on offer.
+    /// All resources that the earmark has collected, including those that are currently on offer.
     pub(crate) fn collected(&self) -> Quantities {
         let mut amounts = self.offer.as_ref().map(|offer| offer.amounts.clone()).unwrap_or_default();
         amounts.add(&self.kept);

@@ -140,7 +140,6 @@ impl Planner {
         }
     }
 
-    /// Replaces the resources that an earmark has saved.
     pub(super) fn set_kept(&mut self, id: EarmarkId, kept: Resources, changes: &mut Vec<ClusterChange>) {
         let earmark = &mut self.earmarks[id];
         if earmark.kept == kept {
@@ -164,14 +163,14 @@ impl Planner {
         }
     }
 
-    /// All earmarks of the framework: those for its demands, and those that save the resources of its ended tasks.
+    /// All earmarks of the framework: those for its demands, and those that keep the resources of its ended tasks.
     pub(super) fn earmarks_of(&self, framework: &FrameworkId) -> Vec<EarmarkId> {
         let Some(list) = self.lists.get(framework) else { return Vec::new() };
         list.waiting.values().flat_map(|waiting| &waiting.earmarks).chain(&list.places).copied().collect()
     }
 
-    /// Checks that the earmark is listed in its demand, or else among its framework's places. Also checks that the
-    /// demand has at most one earmark for each task.
+    /// Checks that the earmark's demand lists the earmark, and has at most one earmark for each task. An earmark
+    /// without a demand must be in its framework's `DemandList::places`.
     pub(crate) fn is_listed(&self, id: EarmarkId) -> bool {
         let earmark = &self.earmarks[id];
         match self.demand_of(earmark) {

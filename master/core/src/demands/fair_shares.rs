@@ -2,9 +2,9 @@
 //! a role or framework wants less than its share, the others get the rest. A scheduler that takes offers but sets no
 //! demands counts as wanting everything.
 //!
-//! Within a role, each user has one share. A service that works for several users gets a part of each user's share. The
-//! service's own policy decides whose tasks use the sum of those parts. If no user has a framework in the role, each
-//! service has one share.
+//! Within a role, each user has one share. A multi-user framework, such as the batch framework, runs tasks for several
+//! users and gets a part of each user's share. That framework's own policy decides whose tasks use the sum of those
+//! parts. If no user has a framework of their own in the role, each framework has one share.
 
 use super::{
     Planner,
@@ -26,8 +26,8 @@ use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub(super) struct FairShares {
-    /// The cluster's total resources, first without GPUs and then with GPUs. A share includes GPUs only if the
-    /// resources being decided on include GPUs.
+    /// The cluster's total resources, first without GPUs and then with GPUs. GPUs only count in a share when the
+    /// planner decides about resources that include GPUs.
     totals: ByScope<Quantities>,
     members: Members,
     /// The resources that tasks use in each role, including the roles below it.
@@ -39,7 +39,8 @@ pub(super) struct FairShares {
     owners: Vec<Owner>,
     /// The lowest result of `rank` among the schedulers that take offers but set no demands.
     pub(super) undeclared_rank: Option<u128>,
-    /// The fair share of each service, in thousandths of the largest share that a user has in the service's role.
+    /// The weight of each multi-user framework in the allocator's ranking. The weight is the framework's fair share, in
+    /// thousandths of the largest fair share of a user in the same role.
     pub(super) weights: Vec<(Slot, ByScope<u64>)>,
 }
 
@@ -47,8 +48,8 @@ pub(super) struct FairShares {
 #[derive(Clone, Copy)]
 struct RoleBranches {
     whole: usize,
-    /// The branch for the role's own frameworks. Together, those frameworks compete with the child roles
-    /// like one more child role.
+    /// The branch for the frameworks that are directly in the role. Together, those frameworks compete with the child
+    /// roles like one more child role with the default weight.
     frameworks: usize,
 }
 
@@ -104,8 +105,8 @@ impl FairShares {
             let mut fair = leaves.next().unwrap_or(0);
             let has_several = member.parts.len() > 1;
             for (part, equal) in member.parts.values().zip(&mut leaves) {
-                // If the service runs more for a user than the `equal` part, the excess comes out of that user's share.
-                // The shares of other users do not shrink.
+                // `equal` is the multi-user framework's part of this user's share. If the framework runs more than that
+                // for the user, the excess comes out of the same user's share, so other users lose nothing.
                 let used = dominant(&part.used, total).min(tree.fair(owners[part.owner]));
                 fair += if has_several { equal.max(used) } else { equal };
             }
@@ -126,8 +127,8 @@ impl FairShares {
         }
     }
 
-    /// Returns the dominant share of the framework's `amounts`, and the framework's fair share. Both shares include
-    /// GPUs only if `about` has GPUs.
+    /// Returns the dominant share of the framework's `amounts`, and the framework's fair share. `about` has the
+    /// resources that the caller is deciding about. GPUs count in both shares only if `about` includes GPUs.
     fn share_and_fair(
         &self,
         framework: &FrameworkId,
@@ -155,8 +156,8 @@ impl FairShares {
             || self.share_and_fair(framework, role, need, |member| before(member).plus(need)).0 <= fair + ROUNDING
     }
 
-    /// Whether `need` would leave the framework at least as near to its fair share as it would be without `need`. Both
-    /// sides of the comparison include the resources `earlier`.
+    /// Whether adding `need` would leave the framework no farther from its fair share than it is now. For example, a
+    /// framework 3 CPUs below its share may add 4 CPUs, but not 8. The resources `earlier` count as already earmarked.
     pub(super) fn approaches_share(
         &self,
         framework: &FrameworkId,
@@ -170,9 +171,9 @@ impl FairShares {
         before.midpoint(after) <= fair + ROUNDING
     }
 
-    /// Whether both the framework's fair share and the share of the demand's user allow an earmark for `need`. A user
-    /// who has exactly the fair share still gets one earmark for a framework that is below its own share. Otherwise,
-    /// the user's small tasks could starve the user's large tasks.
+    /// Whether the fair shares of both the framework and the demand's user allow an earmark for `need`. If a user has
+    /// exactly their fair share, a framework of that user that is below its own share still gets one earmark.
+    /// Otherwise, the user's small tasks could starve the same user's large tasks.
     pub(super) fn may_earmark(
         &self,
         framework: &FrameworkId,
@@ -208,8 +209,8 @@ impl FairShares {
         share <= fair + ROUNDING
     }
 
-    /// Whether the demand's framework, even with `need` added, would have no larger share than the tasks of
-    /// `other.framework` have. If the demand's framework is a service, only its work for the demand's user counts.
+    /// Whether the demand's framework, with `need` added, would have no larger share than the running tasks of
+    /// `other.framework`. For a framework that works for several users, only the work for the demand's user counts.
     pub(super) fn stays_below(
         &self,
         framework: &FrameworkId,
@@ -248,7 +249,8 @@ impl FairShares {
         self.rank_with(framework, role, &Quantities::default(), |member| member.used.plus(&member.claimed))
     }
 
-    /// The fraction of its fair share that the framework would have with `amounts`. GPUs count if `about` has some.
+    /// The fraction of its fair share that the framework would have with `amounts`. GPUs count only if `about`, the
+    /// resources that the caller is deciding about, includes GPUs.
     pub(super) fn rank_with(
         &self,
         framework: &FrameworkId,
@@ -318,8 +320,8 @@ fn add_member(tree: &mut Division<'_>, role: usize, member: &Member, owners: &mu
     let own = (member.owner, member.own_wanted().map(|more| more.plus(&member.own_used())));
     let parts = member.parts.values().map(|part| (Some(part.owner), Some(part.used.plus(&part.wanted))));
     for (owner, wanted) in std::iter::once(own).chain(parts) {
-        // `members::owners` numbered the users in this same order, so a user without a branch always has
-        // the next number.
+        // `members::owners` numbered the users in the order in which this loop meets them. So a user who has no branch
+        // yet always has the number `owners.len()`.
         if owner == Some(owners.len()) {
             owners.push(tree.add_branch(role, WEIGHT_DEFAULT_MILLI, None));
         }

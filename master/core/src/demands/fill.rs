@@ -1,4 +1,4 @@
-//! Divides an agent's free resources among the agent's earmarks, which save resources for waiting tasks.
+//! Divides an agent's free resources among the agent's earmarks, which keep resources for waiting tasks.
 
 use super::{
     Planner,
@@ -14,8 +14,8 @@ use proto_types::{
 };
 
 impl Agent {
-    /// Returns the part of `resources` that any task of the role could use. This excludes a reservation that has
-    /// volumes or that a scheduler has made, because such a reservation is meant for particular tasks.
+    /// Returns the part of `resources` that any task of the role could use. The result excludes reservations that have
+    /// volumes or that a scheduler has made, because those are meant for particular tasks.
     pub(crate) fn keepable(&self, resources: &Resources, role: &Role) -> Resources {
         if !resources.has_reservations() {
             return resources.clone();
@@ -41,8 +41,8 @@ impl Planner {
         changes
     }
 
-    /// Lets the earmark take what it needs from `room`. `room` has the resources that the agent's earlier
-    /// earmarks have left.
+    /// Moves the resources that the earmark needs from `room` to the earmark. `room` has the agent's free and kept
+    /// resources that the earmarks ahead of this one have not taken.
     pub(super) fn fill(&mut self, cluster: Cluster<'_>, id: EarmarkId, room: &mut Resources) -> Vec<ClusterChange> {
         let mut changes = Vec::new();
         self.earmarks[id].offer.take_if(|offer| cluster.offers.get(&offer.id).is_none());
@@ -63,7 +63,8 @@ impl Planner {
         let kept = take(&allowed, &wanted);
         let lacks_room = !wanted.minus(&kept.quantities()).is_empty();
         if id.priority == Priority::Place && lacks_room {
-            // A place saves only the resources of one ended task, so it must not wait for the resources of other tasks.
+            // A place is an earmark for the resources of one ended task. It must not wait for the resources of
+            // other tasks.
             self.remove_earmark(id, &mut changes);
             return changes;
         }
@@ -82,9 +83,9 @@ impl Planner {
         changes
     }
 
-    /// Returns the resources that earmarks on the agent have collected for other frameworks' guarantees.
-    /// The earmark `replacement` gets resources first, but must leave these alone, because the master may
-    /// have killed tasks to free them.
+    /// Returns the resources that earmarks on the agent have collected for other frameworks' guarantees. `replacement`
+    /// has a higher priority than those earmarks, but must not take these resources, because the master may have killed
+    /// tasks to free them.
     fn kept_for_other_guarantees(&self, cluster: Cluster<'_>, replacement: &Earmark) -> Quantities {
         let mut kept = Quantities::default();
         for (id, earmark) in self.earmarks.on(&replacement.agent) {
@@ -96,8 +97,8 @@ impl Planner {
         kept
     }
 
-    /// Records how full an earmark is. A full earmark becomes ready, but an earmark of a gang first waits until all of
-    /// the gang's earmarks are full.
+    /// Sets the earmark's state, and updates the counters of its demand. An earmark that is `Full` becomes `Ready` at
+    /// once, but an earmark of a gang first waits until all of the gang's earmarks are full.
     fn set_state(&mut self, id: EarmarkId, state: State, now: Monotonic) {
         let earmark = &mut self.earmarks[id];
         if earmark.state.min(State::Full) == state {
@@ -106,8 +107,8 @@ impl Planner {
         let before = std::mem::replace(&mut earmark.state, state);
         let list = self.lists.get_mut(&earmark.framework);
         let Some(waiting) = list.and_then(|list| list.waiting.get_mut(earmark.purpose.demand()?)) else {
-            // This earmark is a place, which saves an ended task's resources. It has no demand, so it waits for no
-            // other earmarks.
+            // An earmark without a demand keeps an ended task's resources. It belongs to no gang, so it need not wait
+            // for other earmarks.
             earmark.state = if state == State::Full { State::Ready } else { state };
             return;
         };

@@ -9,17 +9,17 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-/// Limits the number of guarantees times the number of agents, because choosing agents for one guarantee visits every
-/// agent. Guarantees beyond this limit get no particular agents, and only their total amount stays free.
+/// The planner chooses agents for at most `STEPS_MAX / agents` guarantees, because each choice visits every agent. For
+/// further guarantees, the allocator only keeps the total amount free.
 const STEPS_MAX: usize = 50_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Guarantees {
     /// The resources that particular agents keep free for each role.
     placed: BTreeMap<Role, Quantities>,
-    /// The resources for which the last attempt had to find agents, by role.
+    /// The unused part of each role's guarantee when `place_guarantees` last chose agents.
     tried: BTreeMap<Role, Quantities>,
-    /// The cluster's free resources at the time of the last attempt.
+    /// The cluster's free resources when `place_guarantees` last chose agents.
     free_when_tried: Quantities,
     /// The agents that keep resources free for a guarantee.
     agents: BTreeSet<AgentId>,
@@ -37,13 +37,14 @@ pub(super) struct Guarantees {
 pub(crate) struct GuaranteePart {
     pub(crate) role: Role,
     pub(crate) amounts: Quantities,
-    /// The resources of this agent that are on offer to the role. They count towards `amounts`, so the agent keeps that
-    /// much less free.
+    /// The resources of this agent that are on offer to the role. They already cover a part of `amounts`, so only the
+    /// rest of `amounts` must stay free.
     offered: Quantities,
 }
 
-/// Applies `change` to the entry in `parts` for the offer's role, or else for the nearest role above that role. A role
-/// sorts after its parent, so the right entry is the last one that matches.
+/// Adds the offer to `GuaranteePart::offered` or subtracts it, depending on `change`. The offer counts for its own
+/// role, or else for the nearest role above it that has a part. Roles sort after their parents, so that part is the
+/// last one that matches.
 pub(crate) fn count_offer(parts: &mut [GuaranteePart], offer: &Offer, change: fn(&mut Quantities, &Resources)) {
     if let Some(part) = parts.iter_mut().rfind(|part| offer.role.is_within(&part.role)) {
         change(&mut part.offered, &offer.resources);
@@ -75,8 +76,9 @@ impl Agent {
     }
 }
 
-/// Returns the free resources of this agent that the role must leave unused. Some guarantees may not be lent to the
-/// role, and this agent must cover the part of them that the other agents cannot cover.
+/// Returns the free resources of this agent that the role must leave unused, even if it may borrow guarantees. The
+/// master does not lend the guarantees of schedulers without demands. If the other agents have too little free for
+/// those guarantees, this agent must keep the rest free.
 pub(super) fn unlent_on(cluster: Cluster<'_>, agent: &Agent, role: &Role) -> Quantities {
     let unlent = cluster.roles.unlent_to(role);
     if unlent.is_empty() {
@@ -110,8 +112,8 @@ impl Planner {
             return Vec::new();
         }
         if is_rotation_due {
-            // Guarantees rotate among equally good agents, because a waiting task may only be able to run on an agent
-            // that is currently kept free for a guarantee.
+            // The guarantees regularly move to other, equally good agents. Otherwise, a task could wait for ever if its
+            // only suitable agent is kept free for a guarantee.
             state.first = state.first.wrapping_add(state.agents.len());
             state.next_rotation = now + USE_WITHIN;
         }

@@ -1,5 +1,5 @@
-//! Ends earmarks whose saved resources the scheduler does not use. The scheduler has one deadline to use the resources.
-//! If it misses the deadline, its demand gets no new earmark for a while.
+//! Ends an earmark if its scheduler does not use the kept resources by a deadline. The earmark's demand then gets no
+//! new earmark for a while.
 
 use super::{
     Planner,
@@ -11,8 +11,8 @@ use super::{
 use crate::state::cluster::Cluster;
 use proto_types::{FrameworkId, time::Monotonic};
 
-/// If a scheduler leaves resources unused for which the master has killed tasks, that counts as this many refusals. So
-/// the demand's second pause already has the maximum length.
+/// Leaving kept resources unused counts this many times in `PendingDemand::refusals` if the master had killed tasks to
+/// free them. With this value, the demand's second pause already has the maximum length.
 const WEIGHT_OF_KILLS: u32 = 6;
 
 impl Planner {
@@ -66,8 +66,8 @@ impl Planner {
         }
     }
 
-    /// Whether the earmark's scheduler is disconnected or has just reconnected. If tasks were stopped for the earmark,
-    /// this is also true while the scheduler has not answered the offer of the earmark's resources.
+    /// Whether the scheduler gets more time to use the earmark, because it is disconnected or has just reconnected. If
+    /// tasks were stopped for the earmark, the scheduler also gets more time while it has not answered the offer.
     fn awaits_scheduler(&self, earmark: &Earmark, now: Monotonic) -> bool {
         let list = &self.lists[&earmark.framework];
         let is_silent = earmark.offer.is_some() && (earmark.has_killed || !earmark.inherited.is_empty());
@@ -107,8 +107,8 @@ impl Planner {
     }
 
     /// Removes an earmark that its framework has not used. If the framework has launched nothing since the earmark was
-    /// made, all of the framework's demands pause briefly. So a framework cannot block others by changing a demand's id
-    /// or by adding demands.
+    /// made, all of the framework's demands pause briefly. If only one demand paused, a framework could block others by
+    /// repeating that demand under a new id.
     pub(super) fn waste_earmark(&mut self, id: EarmarkId, now: Monotonic, changes: &mut Vec<ClusterChange>) {
         // The earmark may already be gone, because removing a gang's first earmark removes the gang's other
         // earmarks too.

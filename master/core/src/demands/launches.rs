@@ -1,4 +1,4 @@
-//! Moves the resources that earmarks have saved into offers, and ends an earmark when a launch has used it.
+//! Moves the resources that earmarks have kept into offers, and ends an earmark when a launch has used it.
 
 use super::{
     Planner,
@@ -14,7 +14,7 @@ use proto_types::{
 };
 use std::collections::BTreeSet;
 
-/// The earmarks whose saved resources go into one offer.
+/// The earmarks whose kept resources go into one offer.
 pub(crate) struct KeptParts {
     pub(crate) earmarks: Vec<EarmarkId>,
     /// If the offer lends the resources to other tasks (backfill), those tasks must end by this time.
@@ -35,7 +35,7 @@ impl Planner {
         self.to_offer.insert(agent.clone());
     }
 
-    /// Makes the next allocation round try to offer the resources that are saved for this framework. The master calls
+    /// Makes the next allocation round try to offer the resources that are kept for this framework. The master calls
     /// this when the framework takes offers again.
     pub(crate) fn offer_room_of(&mut self, framework: &FrameworkId) {
         for id in self.earmarks_of(framework) {
@@ -46,7 +46,7 @@ impl Planner {
         }
     }
 
-    /// Moves the resources that the earmarks in `parts` have saved into a new offer. `resources` is the whole offer.
+    /// Moves the resources that the earmarks in `parts` have kept into a new offer. `resources` is the whole offer.
     pub(crate) fn hand_out(
         &mut self,
         cluster: Cluster<'_>,
@@ -78,15 +78,15 @@ impl Planner {
         changes
     }
 
-    /// Records that the framework has launched a task or reserved resources. The framework then has a good reason to
-    /// withdraw a demand, and is not paused for doing so.
+    /// Records that the framework has launched a task or reserved resources. If the framework now withdraws a demand,
+    /// the planner assumes that the demand was served, and does not pause the framework.
     pub(crate) fn note_use_of_room(&mut self, framework: &FrameworkId, now: Monotonic) {
         if let Some(list) = self.lists.get_mut(framework) {
             list.last_launch = Some(now);
         }
     }
 
-    /// Ends the earmarks that the launches of this step use.
+    /// Ends the earmarks that the launches in `step` use. A step handles the accepted offers of one agent.
     pub(crate) fn use_earmarks(&mut self, framework: &FrameworkId, step: &Step, now: Monotonic) -> Vec<ClusterChange> {
         let mut changes = Vec::new();
         let Some(first_launch) = step.launches.first() else { return changes };
@@ -105,8 +105,8 @@ impl Planner {
             self.remove_earmark(id, &mut changes);
             if let Some(waiting) = purpose.demand().and_then(|demand| self.demand_mut(framework, demand)) {
                 waiting.note_start(now, launched);
-                // Restarting the demand's wait gives the scheduler time to lower the demand's count before
-                // the next earmark.
+                // The demand's count still includes the started task. Resetting `since` gives the scheduler time to
+                // lower the count before the planner makes another earmark.
                 waiting.since = now;
                 waiting.refusals = 0;
                 waiting.avoided.clear();
@@ -116,8 +116,8 @@ impl Planner {
         changes
     }
 
-    /// Records the start of a task in the demand that the task belongs to. The demand's count may not drop when a task
-    /// starts, because new tasks can join the scheduler's queue at once.
+    /// Records the start of a task in the demand that the task belongs to. The planner cannot rely on the demand's
+    /// count to show a start, because new tasks can join the scheduler's queue at the same time.
     fn note_start_of(&mut self, framework: &FrameworkId, task: &TaskInfo, now: Monotonic) {
         let Some(list) = self.lists.get_mut(framework) else { return };
         let served = match &task.options.demand_id {
@@ -145,8 +145,8 @@ impl Planner {
         }
         let mut left = step.left.quantities();
         if need_of(offered.iter().map(|(_, earmark)| *earmark)).fits_in(&left) {
-            // The unused rest of the offer still covers all earmarks, so the tasks may have used no saved resources.
-            // Earmarks for ended tasks (places) therefore stay. A place that is no longer needed soon expires anyway.
+            // The rest of the offer still covers all earmarks, so the tasks may have used only free resources. The
+            // earmarks for ended tasks (places) therefore stay. If a place is no longer needed, it soon expires anyway.
             offered.retain(|(id, _)| id.priority != Priority::Place);
         }
         let mut are_all_named = true;

@@ -23,13 +23,13 @@ pub(super) struct Member {
     /// because such a scheduler may want everything.
     pub(super) wanted: Option<Quantities>,
     pub(super) fair: ByScope<u128>,
-    /// If the framework belongs to a user, this is that user's index among the owners.
+    /// If the framework belongs to a user, this is that user's index in the result of [`owners`].
     pub(super) owner: Option<usize>,
-    /// If the framework is a service, this has the work that the service does for each user.
+    /// If the framework works for several users, as the batch framework does, this has its work for each user.
     pub(super) parts: BTreeMap<String, Part>,
 }
 
-/// The resources that a service uses and wants on behalf of one user.
+/// The resources that a multi-user framework uses and wants on behalf of one user.
 #[derive(Debug, Default)]
 pub(super) struct Part {
     pub(super) owner: usize,
@@ -43,9 +43,9 @@ pub(super) struct Part {
 pub(super) struct Owner {
     /// The resources that the user's tasks use, plus the resources that the user's earmarks need.
     pub(super) taken: Quantities,
-    /// The largest share that the user may take. This is the user's fair share, plus whatever the user's
-    /// pools hold above their own fair shares. A pool ends tasks on request, so it would release that
-    /// excess to the user's other frameworks.
+    /// The largest share that the user may take. This is the user's fair share, plus the amount by which the user's
+    /// pools exceed their own fair shares. A pool ends tasks on request, so the user's other frameworks can get
+    /// that excess.
     pub(super) allowed: ByScope<u128>,
     /// Whether another user or framework in the role waits for resources.
     pub(super) has_rival: bool,
@@ -98,9 +98,9 @@ impl Planner {
         members
     }
 
-    /// Splits the resources of each service by the user that the service works for. This happens only in roles where
-    /// users also have their own frameworks. A service that sets no demands is not split, because the master cannot
-    /// know which users have waiting work.
+    /// Splits the resources of each multi-user framework, such as the batch framework, by the user that it works for.
+    /// This only happens in roles where users also have frameworks of their own. A framework that sets no demands is
+    /// not split, because the master cannot know which users have waiting work.
     fn split_services(&self, cluster: Cluster<'_>, members: &mut Members, capacity: &Quantities) {
         let of_users = members.iter().filter(|(_, member)| cluster.roles.owner_at(member.slot).is_some());
         let roles: BTreeSet<Role> = of_users.map(|((_, role), _)| role.clone()).collect();

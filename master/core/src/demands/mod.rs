@@ -1,5 +1,5 @@
-//! The planner knows which tasks the frameworks are waiting to launch, and decides which resources the
-//! master saves for those tasks.
+//! The planner knows which tasks the frameworks are waiting to launch (their demands). It decides which resources the
+//! master keeps for those tasks instead of offering them to other frameworks.
 //!
 //! The planner can only read the cluster. Each of its stages returns [changes](change::ClusterChange), which the
 //! [`adapter`] applies. `docs/internals/planner.md` defines the words of this module, and explains the stages.
@@ -56,9 +56,10 @@ use std::{
 pub(crate) struct Planner {
     lists: BTreeMap<FrameworkId, DemandList>,
     earmarks: Earmarks,
-    /// The agents with earmarked resources that the next allocation round may be able to offer.
+    /// The agents whose kept resources the next allocation round should try to offer.
     to_offer: BTreeSet<AgentId>,
-    /// The demands that may borrow resources which are saved for other demands. Each pass updates this list.
+    /// The demands whose short tasks may borrow the resources that are kept for other demands. Each pass
+    /// updates this list.
     backfill: Vec<(FrameworkId, String)>,
     /// The tasks that the master has asked their schedulers to end. If the master will kill a task that does not end,
     /// the value is the time of the kill.
@@ -74,16 +75,17 @@ pub(crate) struct Planner {
     turn: Option<turns::Turn>,
     /// The agents that are reserved for a period that has not begun yet. The value is the start of the period.
     period_starts: BTreeMap<AgentId, Wall>,
-    /// The frameworks that have raised a task's time limit on an agent that another framework has reserved. They may no
-    /// longer borrow reserved agents.
+    /// The frameworks that have raised a task's time limit on an agent that another framework has reserved for a
+    /// period. These frameworks may no longer borrow reserved agents before a period begins.
     delaying_periods: BTreeSet<FrameworkId>,
-    /// The next time at which a demand's reservation of whole agents (a period) begins or ends.
+    /// The next time at which a reservation of whole agents for a period takes effect or ends.
     next_period_change: Option<Wall>,
     /// Whether a role's settings have changed since the last pass. If so, the next pass tries all demands again.
     have_roles_changed: bool,
     next_pass: Monotonic,
     next_wait_check: Monotonic,
-    /// The frameworks for which `show_waits` published a wait the last time that it ran.
+    /// The frameworks that the last run of `show_waits` looked at. The next run clears the published waits of those
+    /// that no longer wait.
     with_waits: BTreeSet<FrameworkId>,
     /// How many tasks this master has launched.
     launched: u64,
@@ -111,7 +113,8 @@ impl Planner {
         self.lists.iter().flat_map(|(id, list)| list.waiting.values().map(move |waiting| (id, waiting)))
     }
 
-    /// The demand that the earmark is for. An earmark that saves an ended task's resources (a place) has no demand.
+    /// The demand that the earmark is for. Returns `None` for a place, which is an earmark that keeps the resources of
+    /// an ended task.
     pub(crate) fn demand_of(&self, earmark: &Earmark) -> Option<&PendingDemand> {
         self.demand(&earmark.framework, earmark.purpose.demand()?)
     }

@@ -26,15 +26,16 @@ use std::{
 /// An earmark moves only if the wait on other agents is this many times shorter. Estimates are rough, and a moved
 /// earmark loses the resources that it has collected.
 const GAIN_MIN: u32 = 3;
-/// A pass stops looking for better agents for earmarks after this many steps. Each visited agent or task is one step.
+/// A pass stops looking for better agents for earmarks after this many steps. Each visited agent, task or framework
+/// is one step.
 pub(super) const STEPS_MAX: usize = 500;
 
 /// How long a group of earmarks has to wait on its present agents. The group moves only to agents with a shorter wait.
 pub(super) struct Comparison<'a> {
     pub(super) group: &'a [EarmarkId],
     present: Wait,
-    /// An estimated wait on other agents always counts as at least this long. The value grows with each move, so that
-    /// newly started tasks cannot make a demand move for ever.
+    /// An estimated wait on other agents counts as at least this long, and the value grows with each move. Newly
+    /// started tasks always get the shortest estimates, so they could otherwise make a demand move for ever.
     estimate_min: Duration,
     /// Whether the master may already have shown users a latest start time for the demand. If so, a move
     /// must not delay that time.
@@ -110,9 +111,9 @@ impl Planner {
             may_move = false;
             if is_expired || is_away || present.time == Duration::MAX {
                 self.remove_earmark(group[0], &mut changes);
-                // A demand whose earmark has expired must pause, or it would keep the same resources idle
-                // again. No pause is needed if the earmark waited for a task that may never end, because
-                // the next search avoids such tasks.
+                // The demand must pause after its earmark has expired, or a new earmark would keep the same resources
+                // idle again. The exception is a wait for a task that may never end, because the next search avoids
+                // such tasks anyway.
                 is_paused |= is_expired && present.time < Duration::MAX;
             }
         }
@@ -157,8 +158,8 @@ impl Planner {
         }
     }
 
-    /// Whether the demand keeps resources idle while it waits for running tasks to end. Waiting behind another earmark
-    /// does not count.
+    /// Whether the demand keeps resources idle while it waits for running tasks to end. An earmark only counts as
+    /// waiting for tasks if it is the first earmark on its agent.
     fn is_idling(&self, waiting: &PendingDemand) -> bool {
         let waits_for_tasks = |id: &EarmarkId| {
             let earmark = &self.earmarks[*id];

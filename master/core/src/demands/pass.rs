@@ -21,12 +21,13 @@ pub(super) struct Pass {
     pub(super) occupancy: Map<AgentId, Occupancy>,
     /// The position in the table of agents at which the next search begins.
     pub(super) cursor: usize,
-    /// How many agents and tasks the searches have looked at. This bounds the time of a pass.
+    /// How many agents, tasks and frameworks the searches have looked at. A limit on this number bounds the
+    /// time of a pass.
     pub(super) steps: usize,
 }
 
 impl Planner {
-    /// Returns whether a pass is due.
+    /// Begins a pass if one is due, and returns whether it has done so.
     pub(super) fn begin_pass(&mut self, now: Monotonic) -> bool {
         if now < self.next_pass {
             return false;
@@ -40,7 +41,7 @@ impl Planner {
         true
     }
 
-    /// The frameworks that have demands, or for which the planner saves the resources of an ended task.
+    /// The frameworks that have demands, or for which the planner keeps the resources of an ended task.
     pub(super) fn busy_frameworks(&self) -> Vec<FrameworkId> {
         let busy = self.lists.iter().filter(|(_, list)| !list.waiting.is_empty() || !list.places.is_empty());
         busy.map(|(id, _)| id.clone()).collect()
@@ -71,9 +72,9 @@ impl Planner {
         changes
     }
 
-    /// Decides which demands get no offers of their partly collected resources. Such offers bypass the
-    /// allocator's ranking. So a framework that keeps launching other tasks only gets such offers while it
-    /// stays within its fair share.
+    /// Decides for which demands the master ignores `offer_parts`, and does not offer the resources collected
+    /// so far. Such offers bypass the allocator's ranking, so a framework could use them to run other tasks
+    /// beyond its fair share.
     fn withhold_parts(&mut self, shares: &FairShares) {
         for (framework, list) in &mut self.lists {
             for waiting in list.waiting.values_mut().filter(|waiting| waiting.demand.offer_parts) {
@@ -91,8 +92,8 @@ impl Planner {
         }
     }
 
-    /// Asks the master to fill the earmarks and offer their resources again. This is needed because filters, offer
-    /// credit, limits and guarantees can change without any change to an agent.
+    /// Asks the master to try again to fill the earmarks and to offer their resources. The obstacle to an earlier
+    /// attempt, such as a filter or a role's limit, can end without any change to the agent.
     pub(super) fn retry_earmarks(&mut self) -> Vec<ClusterChange> {
         let mut changes = Vec::new();
         for earmark in self.earmarks.values() {

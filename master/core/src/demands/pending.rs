@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 pub(super) struct DemandList {
     /// The demands by id, the most important first.
     pub(super) waiting: Map<String, PendingDemand>,
-    /// The earmarks that save the resources of the framework's ended tasks for their replacements.
+    /// The earmarks that keep the resources of the framework's ended tasks for their replacements.
     pub(super) places: BTreeSet<EarmarkId>,
     /// The version of the list. It is `None` until the scheduler has set demands in its present session.
     pub(super) version: Option<u64>,
@@ -23,12 +23,12 @@ pub(super) struct DemandList {
     pub(super) last_launch: Option<Monotonic>,
     /// When a pass last found the scheduler connected.
     pub(super) seen: Monotonic,
-    /// The planner pauses a framework that has left earmarked resources unused. Until this time, the framework gets no
-    /// earmarks for its fair share, and no tasks are killed for it. Its replacement tasks get no more resources than
-    /// the tasks that they replace.
+    /// The end of the pause for a framework that has left kept resources unused. During the pause, the framework gets
+    /// no earmarks for its fair share, and the master kills no tasks for it. Its replacement tasks only get the
+    /// resources of the tasks that they replace.
     pub(super) paused_until: Monotonic,
-    /// After an earmark of this framework has ended, the framework lets schedulers without demands go first (a
-    /// [turn](super::turns)). It does so until this time at the latest.
+    /// Until this time at the latest, the framework makes no new earmarks while schedulers without demands have their
+    /// [turn](super::turns).
     pub(super) yields_until: Monotonic,
 }
 
@@ -43,17 +43,17 @@ pub(crate) struct PendingDemand {
     pub(super) progressed: Monotonic,
     /// How many tasks the master had launched at the time `progressed`.
     pub(super) launched_before: u64,
-    /// Set once the planner has decided to save resources for the demand.
+    /// Set once the planner has decided to keep resources for the demand.
     pub(super) right: Option<Right>,
     pub(crate) earmarks: BTreeSet<EarmarkId>,
     /// How many of the demand's earmarks have all the resources that they need.
     pub(super) full: usize,
-    /// How many of the demand's earmarks are full, or only wait for resources to return from an offer.
+    /// How many of the demand's earmarks have collected enough, even if some of their resources are currently on offer.
     pub(crate) collected: usize,
-    /// How many of the demand's tasks can start with resources that are saved from the framework's ended tasks.
+    /// How many of the demand's tasks can start with the kept resources of the framework's ended tasks.
     pub(crate) places: u32,
-    /// If true, the master does not offer the resources that the demand has collected so far. The framework could
-    /// launch other tasks with those resources, and so exceed its fair share.
+    /// If true, the master does not offer the resources that the demand has collected so far, although the demand sets
+    /// `offer_parts`. The framework could otherwise launch other tasks with them, and exceed its fair share.
     pub(crate) withholds_parts: bool,
     /// Why the demand has no earmarks.
     pub(crate) obstacle: Option<Obstacle>,
@@ -61,19 +61,19 @@ pub(crate) struct PendingDemand {
     /// The agents on which the scheduler has left this demand's earmarked resources unused. Searches try
     /// other agents first.
     pub(super) avoided: BTreeSet<AgentId>,
-    /// How often the scheduler has left this demand's earmarked resources unused. One such case counts several times if
-    /// the master had killed tasks to free the resources.
+    /// How often the scheduler has left the resources unused that were kept for this demand. Each time adds
+    /// `WEIGHT_OF_KILLS` instead of 1 if the master had killed tasks to free the resources.
     pub(super) refusals: u32,
     /// The frameworks that have delayed this demand by raising a task's time limit. They may no longer borrow the
-    /// resources that are saved for this demand.
+    /// resources that are kept for this demand.
     pub(crate) delayed_by: BTreeSet<FrameworkId>,
 }
 
-/// The planner's decision to save resources for a demand. The decision holds until a task of the demand starts.
+/// The planner's decision to keep resources for a demand. The decision holds until a task of the demand starts.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Right {
     pub(super) since: Monotonic,
-    /// Since when the demand's saved resources have been idle because the demand waits for running tasks to end.
+    /// Since when the demand's kept resources have been idle because the demand waits for running tasks to end.
     pub(super) idle_since: Monotonic,
     /// When the demand's earmarks last moved to other agents.
     pub(super) moved: Monotonic,
@@ -90,7 +90,7 @@ impl Right {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Obstacle {
-    /// No agents would have room, even if all tasks but the services ended.
+    /// The demand would not fit, even if all tasks ended except the instances of services.
     NoAgents,
     /// The demand would exceed a limit of its role.
     Limit,
@@ -98,20 +98,20 @@ pub(crate) enum Obstacle {
     Budget,
     /// The demand's framework already has its fair share.
     FairShare,
-    /// It is the turn of a scheduler that sets no demands.
+    /// The demand's framework must let a scheduler without demands go first for a while. See [`super::turns`].
     Turn,
     /// The guarantees of other roles leave too few resources for the demand.
     Guarantees,
     /// The tasks that block the demand have no time limit, and have run longer than [`crate::Config::keep_room_for`].
     LongTasks,
-    /// The scheduler did not use the resources that the planner had saved for it.
+    /// The scheduler did not use the resources that the planner had kept for it.
     Unused,
 }
 
 impl DemandList {
-    /// Whether `waiting` is the framework's first demand, and the framework keeps launching other tasks instead. Such a
-    /// demand gets an earmark even if the framework is above its fair share. Earmarked resources count in the
-    /// allocator's ranking, so the framework is then offered less for its other tasks.
+    /// Whether `waiting` is the framework's most important demand, and the framework goes on launching other tasks
+    /// instead. Such a demand gets an earmark even if the framework is above its fair share. This is fair because kept
+    /// resources count in the allocator's ranking, so the framework is offered less for its other tasks.
     pub(super) fn has_passed_over(&self, waiting: &PendingDemand) -> bool {
         self.waiting.get_index_of(&waiting.demand.id) == Some(0)
             && self.last_launch.is_some_and(|launch| launch.since(waiting.progressed) >= ANSWER_TIME)
@@ -155,8 +155,8 @@ impl PendingDemand {
         self.full == self.earmarks.len()
     }
 
-    /// Whether the demand's tasks are ready to launch, and have waited long enough that ordinary offers
-    /// could have served them.
+    /// Whether the demand has tasks to launch now, and has waited long enough to get earmarks. During that short wait,
+    /// ordinary offers can serve the demand.
     pub(super) fn is_overdue(&self, now: Monotonic) -> bool {
         self.demand.count > 0 && !self.demand.delayed && now.since(self.since) >= UPDATE_TIME
     }
@@ -176,8 +176,8 @@ impl PendingDemand {
         if self.demand.all_at_once { self.demand.count } else { 1 }
     }
 
-    /// How many of the demand's tasks have no resources saved for them, either by an earmark or by an ended
-    /// task's place.
+    /// How many of the demand's tasks still need an earmark. A task needs none if it can use the kept resources of
+    /// an ended task.
     pub(super) fn missing(&self) -> u32 {
         if !self.demand.all_at_once {
             return self.demand.count.saturating_sub(self.places + self.earmarks.len() as u32);

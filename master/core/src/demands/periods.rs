@@ -1,6 +1,6 @@
-//! Handles demands that reserve whole agents for one framework during a period. The registry stores these demands.
-//! Otherwise, after a master failover, other frameworks could fill the reserved agents before the reserving scheduler
-//! has found the new leader.
+//! Handles demands that reserve whole agents for one framework during a period, such as the advance reservations of the
+//! batch framework. The masters store these demands. Otherwise, other frameworks could fill the reserved agents after a
+//! failover, before the reserving scheduler has found the new leader.
 
 use super::{Planner, change::ClusterChange};
 use crate::state::cluster::Cluster;
@@ -62,8 +62,8 @@ impl Planner {
         self.reserve(cluster, &periods(cluster), id).into_iter().collect()
     }
 
-    /// Reserves the agent for the earliest current period whose demand accepts the agent. Returns `None` if the agent's
-    /// reservation stays the same.
+    /// Reserves the agent for the earliest period that is in effect and whose demand accepts the agent. Returns `None`
+    /// if the agent's reservation stays the same.
     fn reserve(&mut self, cluster: Cluster<'_>, periods: &[Period<'_>], id: &AgentId) -> Option<ClusterChange> {
         let agent = cluster.agents.get(id)?;
         let current = periods.iter().filter(|period| period.reserves_at(cluster.now.wall));

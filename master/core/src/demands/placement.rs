@@ -1,4 +1,4 @@
-//! Chooses the agents on which to save resources for a demand. Agents with a lower
+//! Chooses the agents on which to keep resources for a demand. Agents with a lower
 //! [cost](super::candidates::Cost) come first.
 
 use super::{
@@ -21,23 +21,24 @@ use std::{cmp::Reverse, collections::BinaryHeap};
 /// The maximum number of earmarks on one agent, and for one demand that is not a gang. The limit is needed because the
 /// master visits all of an agent's earmarks whenever the agent changes.
 pub(super) const EARMARKS_MAX: u32 = 256;
-/// A search compares one agent for each task, plus this many more agents. So a search takes no longer in a
-/// larger cluster.
+/// A search stops when it has found one suitable agent for each task, plus this many more to choose from. So a search
+/// only visits the whole cluster if few agents are suitable.
 const CANDIDATES_MIN: usize = 48;
 
 pub(super) struct Search<'a> {
     pub(super) framework: &'a FrameworkId,
     pub(super) waiting: &'a PendingDemand,
     pub(super) priority: Priority,
-    /// The fraction of its fair share that the framework has. The search avoids leaving another framework with less.
+    /// The fraction of its fair share that `framework` has. The search avoids agents on which an earmark would leave
+    /// another framework with a smaller fraction.
     pub(super) rank: u128,
-    /// This is set if the search looks for better agents for existing earmarks. Such a search counts only the resources
-    /// of tasks that end soon enough.
+    /// This is set if the search looks for better agents for existing earmarks. Such a search only waits for tasks that
+    /// end soon enough to justify the move.
     pub(super) comparison: Option<&'a Comparison<'a>>,
 }
 
 impl Search<'_> {
-    /// The earmarks that the search would replace, in ascending order.
+    /// The earmarks that the search tries to move to better agents, in ascending order.
     pub(super) fn moving(&self) -> &[EarmarkId] {
         self.comparison.map_or(&[], |comparison| comparison.group)
     }
@@ -57,8 +58,8 @@ pub(super) struct Choice {
     /// Whether the chosen tasks fit without any running task having to end.
     pub(super) is_free: bool,
     pub(super) moves_guarantees: bool,
-    /// The earmarks that the planner removes to make room for the chosen tasks. They belong to frameworks that end
-    /// tasks on request (pools).
+    /// The earmarks that the planner removes so that the chosen tasks get their resources. These earmarks belong to
+    /// frameworks that end tasks on request (pools).
     pub(super) displaced: Vec<EarmarkId>,
 }
 

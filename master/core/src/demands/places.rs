@@ -1,7 +1,7 @@
-//! Saves the resources of an ended task for the task's replacement. The earmark that does this is called a place.
+//! Keeps the resources of an ended task for the task's replacement. The earmark that does this is called a place.
 //!
-//! When a task crashes, its scheduler learns of the crash too late to demand the freed resources. So a
-//! place lasts until the scheduler has had time to react. After that, the place lasts while one of the
+//! When a task crashes, other frameworks could take its resources before its scheduler has learnt of the crash. So a
+//! place lasts until the scheduler has had time to set a demand. After that, the place lasts while one of the
 //! scheduler's demands can use it.
 
 use super::{
@@ -16,15 +16,15 @@ use proto_types::{AgentId, FrameworkId, TaskKey, demand::KeptFor, link::KeptPlac
 use std::{cmp::Reverse, time::Duration};
 
 impl PendingDemand {
-    /// Whether the demand replaces the ended task whose resources `place` saves.
+    /// Whether the demand replaces the ended task whose resources `place` keeps.
     pub(super) fn names(&self, place: &Earmark) -> bool {
         self.role == place.role && place.purpose.task().is_some_and(|task| self.demand.replaces.contains(task))
     }
 }
 
 impl Planner {
-    /// Saves a task's resources for its replacement, just before the master frees them. Saves nothing if the task was
-    /// reclaimed, or if it is only unreachable.
+    /// Keeps a task's resources for its replacement. This runs just before the master frees them. It does nothing if
+    /// the task was stopped for other work, or is only unreachable.
     pub(crate) fn keep_place_of(&mut self, cluster: Cluster<'_>, key: &TaskKey) -> Vec<ClusterChange> {
         if let Some(task) = cluster.frameworks.task(key)
             && let Some(remaining) = task.keep_place()
@@ -38,8 +38,8 @@ impl Planner {
         Vec::new()
     }
 
-    /// Saves the resources of an ended task that a reregistering agent reports. The launch of the task's replacement
-    /// may have been lost, and the scheduler needs time to notice that loss.
+    /// Keeps the resources of an ended task that an agent reports when it registers again. The launch of the task's
+    /// replacement may have been lost, so the scheduler gets more time than usual to set a demand.
     pub(crate) fn keep_reported_place(
         &mut self,
         cluster: Cluster<'_>,
@@ -72,7 +72,7 @@ impl Planner {
         changes
     }
 
-    /// Whether an earmark on the agent already saves the task's resources, either as a place or for a demand that
+    /// Whether an earmark on the agent already keeps the task's resources, either as a place or for a demand that
     /// replaces the task.
     fn keeps_room_of(&self, key: &TaskKey, agent: &AgentId) -> bool {
         self.earmarks.on(agent).filter(|(_, earmark)| earmark.framework == key.framework).any(|(id, earmark)| {
@@ -81,8 +81,8 @@ impl Planner {
         })
     }
 
-    /// Detaches the framework's places (the saved resources of its ended tasks) from its demands. Returns the places in
-    /// the order in which `review_place` should assign them to demands again.
+    /// Detaches the framework's places (the earmarks for its ended tasks) from its demands. Returns the places in the
+    /// order in which `review_place` should assign them to demands again.
     pub(super) fn unassign_places(&mut self, framework: &FrameworkId) -> Vec<EarmarkId> {
         let Some(list) = self.lists.get_mut(framework) else {
             debug_assert!(false, "a framework with demands or places has a list");
@@ -97,8 +97,8 @@ impl Planner {
         places
     }
 
-    /// Assigns the place, which saves an ended task's resources, to a demand. Frees the resources if the
-    /// place has expired.
+    /// Assigns the place, which keeps an ended task's resources, to a demand. Frees the resources if the place
+    /// has expired.
     pub(super) fn review_place(&mut self, cluster: Cluster<'_>, id: EarmarkId) -> Vec<ClusterChange> {
         let now = cluster.now.monotonic;
         if self.assign_place(cluster, id) || self.is_unnoticed(cluster, &self.earmarks[id]) {

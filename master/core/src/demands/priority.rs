@@ -1,4 +1,4 @@
-//! Decides whether the planner may save more resources for a demand, and with which priority.
+//! Decides whether the planner may keep more resources for a demand, and with which priority.
 
 use super::{
     Planner,
@@ -12,7 +12,8 @@ use crate::{
 };
 use proto_types::{FrameworkId, Role, Scalar, resources::Quantities};
 
-/// A demand's request for the resources `need`. The same search has already granted the demand the resources `earlier`.
+/// The resources `need` that a demand asks to have earmarked. `earlier` has the resources for the demand's preceding
+/// tasks in the same search, which have no earmarks yet.
 #[derive(Clone, Copy)]
 pub(super) struct Claim<'a> {
     pub(super) framework: &'a FrameworkId,
@@ -82,8 +83,8 @@ fn needs_other_guarantees(roles: &Roles, role: &Role, need: &Quantities) -> bool
         && need.fits_in(&roles.capacity())
 }
 
-/// Returns the role whose guarantee covers `need`. This is `role` itself or the nearest such role above it. `used_then`
-/// returns what a role would use including `need`.
+/// Returns the nearest role whose guarantee covers `need`, starting at `role` and going up the tree. `used_then` must
+/// return the resources that a role would use if it also had `need`.
 pub(crate) fn guaranteeing_role(
     roles: &Roles,
     role: &Role,

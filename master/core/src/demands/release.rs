@@ -41,8 +41,8 @@ impl Planner {
             let earlier_deadline = before.get(&key).copied().flatten();
             match grace.map(|grace| earlier_deadline.unwrap_or(now + grace)) {
                 Some(deadline) if deadline <= now => changes.push(self.reclaim(cluster, key, LAST_GRACE)),
-                // The master cannot ask this scheduler to end the task. So it starts the kill now, and
-                // SIGTERM warns the task.
+                // This scheduler does not end tasks on request. So the master starts the kill now, and the task has the
+                // time until the deadline to react to SIGTERM.
                 Some(deadline) if !self.releases_tasks(&key.framework) => {
                     changes.push(self.reclaim(cluster, key, deadline.since(now)));
                 }

@@ -1,5 +1,5 @@
-//! Gives a demand the resources of the tasks that the demand replaces. The framework's share does not grow by this, so
-//! the planner does not rank the framework against others.
+//! Gives a demand the resources of the tasks that the demand replaces, as when a job preempts another job. The
+//! framework only exchanges its own tasks, so it need not wait for frameworks with lower shares.
 
 use super::{
     Planner,
@@ -12,7 +12,7 @@ use crate::{agents::Agent, state::cluster::Cluster};
 use proto_types::{AgentId, FrameworkId, Resources, Role, TaskId, TaskKey, resources::Quantities, time::Monotonic};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a framework's replaced tasks use, by role and agent.
+/// The resources that a framework's replaced tasks use, by role and agent.
 type Replaced = BTreeMap<(Role, AgentId), Quantities>;
 
 impl PendingDemand {
@@ -83,8 +83,8 @@ impl Planner {
         changes
     }
 
-    /// Returns the existing earmarks that new earmarks for `choices` replace. These are the results of `small_places`
-    /// that are on the chosen agents. For a gang, they also include all of the gang's existing earmarks.
+    /// Returns the existing earmarks that the new earmarks for `choices` make unnecessary. These are the demand's
+    /// `small_places` on the chosen agents and, for a gang, all of its earlier earmarks.
     fn superseded_by(&self, choices: &[Choice], framework: &FrameworkId, waiting: &PendingDemand) -> Vec<EarmarkId> {
         let mut superseded = self.small_places(framework, waiting);
         superseded.retain(|id| choices.iter().any(|choice| choice.agent == self.earmarks[*id].agent));
@@ -94,15 +94,15 @@ impl Planner {
         superseded
     }
 
-    /// Returns the places (saved resources) of the ended tasks that the demand replaces, if a place alone is too small
-    /// for the demand to start. A new earmark has to combine such a place with more resources.
+    /// Returns the places (earmarks for the resources of ended tasks) that the demand replaces, but cannot start in. A
+    /// new earmark has to combine such a place with more resources.
     fn small_places(&self, framework: &FrameworkId, waiting: &PendingDemand) -> Vec<EarmarkId> {
         let is_small = |place: &Earmark| waiting.names(place) && !waiting.can_start_in(&place.need);
         self.lists[framework].places.iter().copied().filter(|id| is_small(&self.earmarks[*id])).collect()
     }
 
-    /// The resources on the agent that a new replacement earmark may not take. They are what existing places and
-    /// replacement earmarks need, plus what earmarks have collected for other frameworks' guarantees.
+    /// The resources on the agent that a new replacement earmark may not take. Some are needed by earlier earmarks for
+    /// ended or replaced tasks, and the others have been collected for other frameworks' guarantees.
     fn not_for_replacement(&self, agent: &AgentId, framework: &FrameworkId) -> Quantities {
         let mut taken = Quantities::default();
         for (id, earmark) in self.earmarks.on(agent) {
@@ -157,8 +157,8 @@ impl Planner {
         if demand.all_at_once && missing > 0 { Vec::new() } else { choices }
     }
 
-    /// How many more of the demand's tasks fit into `freed` plus the agent's unused resources. While the framework is
-    /// paused, its new tasks must fit into `freed` alone.
+    /// How many more of the demand's tasks fit into `freed` plus the agent's unused resources. If the framework is
+    /// paused for leaving kept resources unused, its new tasks must fit into `freed` alone.
     fn replacements_that_fit(
         &self,
         cluster: Cluster<'_>,

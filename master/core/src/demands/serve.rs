@@ -1,4 +1,4 @@
-//! Makes earmarks, which save resources for waiting tasks. The demands are served in fair order.
+//! Makes earmarks, which keep resources for waiting tasks. The demands are served in fair order.
 
 use super::{
     Planner,
@@ -16,7 +16,7 @@ use crate::state::cluster::Cluster;
 use proto_types::{FrameworkId, Role, resources::Quantities};
 use std::time::Duration;
 
-/// A pass makes no more earmarks after it has looked at this many agents and tasks.
+/// A pass begins no further search after this many steps. Each visited agent, task or framework is one step.
 const STEPS_MAX: usize = 20_000;
 /// After a search finds nothing, the demand waits this long for each step that the search took. So one costly demand
 /// cannot use up the steps of every pass.
@@ -29,8 +29,8 @@ struct Grant {
 }
 
 impl Planner {
-    /// Removes the earmarks that were made for a fair share, but that the role's guarantee would now cover. The next
-    /// stage makes those earmarks again with the higher priority of a guarantee.
+    /// Removes the earmarks that were made for a fair share, but that the role's guarantee would now cover. Later in
+    /// the same pass, `serve` makes those earmarks again with the higher priority of a guarantee.
     pub(super) fn remove_newly_guaranteed(&mut self, cluster: Cluster<'_>, shares: &FairShares) -> Vec<ClusterChange> {
         let mut changes = Vec::new();
         if !cluster.roles.has_guarantees() {
@@ -122,8 +122,8 @@ impl Planner {
         changes
     }
 
-    /// Chooses agents for the demand's next tasks. Stops at the first task whose earmark would get a different priority
-    /// than the first task's earmark.
+    /// Chooses agents for as many of the demand's tasks as can get earmarks of the same priority. For example, if a
+    /// guarantee covers three of five tasks, the other two wait for a later pass.
     fn grant_by_task(
         &self,
         cluster: Cluster<'_>,
@@ -142,8 +142,9 @@ impl Planner {
         let first = priority_after(0);
         let most = waiting.missing().min(EARMARKS_MAX - waiting.earmarks.len() as u32);
         let (priority, tasks) = match first {
-            // The last search found no agents for this demand, so the fair shares have left the demand out. The demand
-            // now searches for one agent. Success clears `NoAgents`, but does not give the demand an earmark yet.
+            // The fair shares ignore a demand that fits no agent, so its framework can seem to have its full share. The
+            // demand must still search, to notice when an agent fits. Success only clears `NoAgents`, because `first?`
+            // below returns the error.
             Err(Obstacle::FairShare | Obstacle::Turn) if waiting.obstacle == Some(Obstacle::NoAgents) => {
                 (Priority::FairShare, 1)
             }

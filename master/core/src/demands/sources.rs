@@ -1,7 +1,8 @@
-//! Rates an agent by the frameworks that would lose their room to an earmark there.
+//! Rates an agent by which frameworks would lose resources if a new earmark waited there.
 //!
-//! When a task ends, the allocator offers its room to the framework with the lowest share. An earmark takes the room
-//! before that, so the search prefers agents on which the ranking would have decided the same.
+//! When a task ends, the allocator normally offers its resources to the framework with the lowest share. An earmark
+//! takes those resources first. So the search prefers agents on which the earmark only takes resources from frameworks
+//! that have more than the earmark's own framework.
 
 use super::{
     candidates::thousandths,
@@ -15,44 +16,47 @@ use super::{
 use proto_types::{FrameworkId, Role, resources::Quantities};
 use std::collections::BTreeMap;
 
-/// Whose room an earmark would take. Earlier variants are better.
+/// Whose resources a new earmark would take. Earlier variants are better.
 #[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Source {
-    /// Even after their loss, the other frameworks have as much of their shares as the earmark's framework has now.
+    /// Each other framework would still have at least the fraction of its fair share that the earmark's
+    /// framework has now.
     #[default]
     Richer,
-    /// The framework's own tasks can free the room. Its share then does not grow.
+    /// The earmark's framework runs enough on the agent to free the resources itself. Its share then does not grow.
     Own,
-    /// Another framework would be left with less than the earmark's framework has now, and would take room back.
+    /// Another framework would fall behind the earmark's framework, and would then take resources back.
     Poorer,
 }
 
-/// What an earmark would cost the frameworks on an agent. Lower is better.
+/// How much a new earmark would harm the frameworks that have tasks on an agent. Lower is better.
 #[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Loss {
     source: Source,
-    /// How far another framework would fall behind the earmark's framework, as a fraction of its fair share.
+    /// How far the worst affected framework would fall behind the earmark's framework. Both are measured in fractions
+    /// of their fair shares.
     shortfall: u128,
 }
 
-/// The room that one framework has in one role on an agent.
+/// The resources of one framework's tasks and earmarks, in one role and on one agent.
 #[derive(Debug, Default, Clone)]
 struct Holding {
     used: Quantities,
     earmarked: Quantities,
-    /// The most that a single task or earmark has of each resource.
+    /// For each kind of resource, the largest amount that one of these tasks or earmarks has.
     largest: Quantities,
 }
 
-/// The room of each framework on one agent.
+/// The resources that each framework holds on one agent.
 #[derive(Debug, Default, Clone)]
 pub(super) struct Holdings(BTreeMap<(FrameworkId, Role), Holding>);
 
-/// The room that one search could take on an agent.
+/// The frameworks from which a new earmark could take resources on one agent.
 pub(super) struct Sources {
-    /// Whether the tasks of the searching framework have enough room for one task of its demand.
+    /// Whether the searching framework's own tasks on the agent use enough resources for one task of its demand.
     has_own_room: bool,
-    /// The other frameworks that wait for resources. The rest lose nothing when their tasks end.
+    /// The other frameworks that have demands. The search assumes that a framework without demands does not want the
+    /// resources of its ended tasks back.
     rivals: Holdings,
 }
 
@@ -61,8 +65,9 @@ impl Holding {
         self.largest.join(&size.minus(&self.largest));
     }
 
-    /// The most that the framework loses to an earmark that lacks `lack`. It loses whole tasks, because its next task
-    /// does not fit into what the earmark leaves of one.
+    /// Estimates the resources that the framework loses to an earmark that still needs `lack`. The estimate rounds
+    /// up to whole tasks. For example, if the earmark takes 1 CPU of an ended 4-CPU task, the next such task no
+    /// longer fits.
     fn lost_to(&self, lack: &Quantities) -> Quantities {
         let tasks = thousandths(lack, &self.largest).div_ceil(1000);
         let held = self.used.plus(&self.earmarked);
@@ -82,7 +87,8 @@ impl Holdings {
         holding.note_size(size);
     }
 
-    /// An earlier earmark counts like a task, because a later earmark takes its room when that task ends.
+    /// Counts an earmark that is ahead of the new earmark like a running task. Its task will start first, and the new
+    /// earmark may then take that task's resources.
     fn add_earmark(&mut self, earmark: &Earmark) {
         let holding = self.0.entry((earmark.framework.clone(), earmark.role.clone())).or_default();
         holding.earmarked.join(&earmark.need);
@@ -91,7 +97,8 @@ impl Holdings {
 }
 
 impl Sources {
-    /// `tasks` and `earlier` are the agent's tasks, and the earmarks that would get free resources before a new one.
+    /// `tasks` has the resources of the agent's running tasks. `earlier` has the agent's earmarks that would get free
+    /// resources before a new earmark does.
     pub(super) fn new(
         shares: &FairShares,
         search: &Search<'_>,
@@ -114,7 +121,7 @@ impl Sources {
     }
 
     /// Rates an earmark that has to wait until ending tasks have freed `lack`. Any of the agent's tasks may end first,
-    /// so this assumes the worst for each framework.
+    /// so each framework is rated as if its tasks alone had to free `lack`.
     pub(super) fn loss(&self, shares: &FairShares, search: &Search<'_>, lack: &Quantities) -> Loss {
         let about = &search.waiting.demand.resources;
         let mut lowest = u128::MAX;
@@ -130,13 +137,15 @@ impl Sources {
         } else {
             Source::Poorer
         };
-        // A tie has a tiny shortfall, so a framework that stays ahead loses its room first.
+        // Adding `ROUNDING` gives a tie a small shortfall. So the search prefers to take from a framework that stays
+        // clearly ahead.
         Loss { source, shortfall: (search.rank + ROUNDING).saturating_sub(lowest) }
     }
 }
 
-/// The fraction of its fair share that the demand's framework has, without the earmarks for `moving`. Work within a
-/// guarantee comes before every share, so it counts as having nothing.
+/// The fraction of its fair share that the demand's framework uses or has earmarked. `moving` has the resources of the
+/// earmarks that are about to move, which do not count. The result is 0 for a demand within a guarantee, because
+/// guarantees come before all fair shares.
 pub(super) fn rank_of(
     shares: &FairShares,
     framework: &FrameworkId,

@@ -9,8 +9,8 @@ use std::time::Duration;
 pub(super) const UPDATE_TIME: Duration = Duration::from_millis(400);
 /// A scheduler gets this time to act on an offer or on the end of a task.
 pub(crate) const ANSWER_TIME: Duration = Duration::from_secs(2);
-/// How long a scheduler may hold an offer whose resources other frameworks wait for. The time doubles for a slow
-/// scheduler, so that such a scheduler can still launch tasks.
+/// How long a scheduler may hold an offer whose resources other frameworks wait for. The time doubles whenever a
+/// scheduler turns out to be too slow, so that even a slow scheduler can launch tasks in the end.
 pub(super) const HOLD_TIME: Backoff = Backoff::new(Duration::from_millis(1500), Duration::from_secs(3600));
 /// A scheduler gets this long to launch a task once an earmark has enough resources. It also gets this long to set its
 /// demands again in a new session.
@@ -21,6 +21,6 @@ pub(super) const RETURN_WITHIN: Duration = Duration::from_secs(60);
 /// time after which the master forgets that a scheduler was slow.
 pub(super) const PAUSE: Backoff = Backoff::new(USE_WITHIN, PAUSE_MAX);
 pub(super) const PAUSE_MAX: Duration = Duration::from_secs(600);
-/// After this time, the master offers declined earmarked resources again. It also updates the published
-/// waits at this interval.
+/// If a scheduler declines the kept resources of a gang, the master offers them again at this interval. The master also
+/// updates the published waits this often.
 pub(crate) const REPEAT_EVERY: Duration = Duration::from_secs(1);

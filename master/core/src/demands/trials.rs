@@ -89,8 +89,9 @@ impl Planner {
             })
     }
 
-    /// Chooses up to `most` tasks that pools can end for the framework `id`, in addition to the tasks in `asked`. A
-    /// task qualifies only if the framework lacks that task's resources and is allowed to have them.
+    /// Chooses up to `most` tasks that pools should end for the framework `id`, in addition to the tasks in `asked`. A
+    /// task qualifies only if the cluster does not have that much free anyway, and the framework's fair share allows
+    /// the task's resources.
     fn workers_for(
         &self,
         cluster: Cluster<'_>,

@@ -1,9 +1,11 @@
 //! Gives schedulers that set no demands a turn at getting resources.
 //!
-//! Such schedulers only get resources that no earmark has saved. But another framework's earmarks can take all the
-//! resources that ever become free, for example if both frameworks want the same few agents. So when an earmark ends,
-//! its framework makes no new earmark for twice as long as the ended earmark had waited. All frameworks whose earmarks
-//! have ended pause at the same time. Otherwise, each of them would take the resources that another one leaves.
+//! Such a scheduler only gets resources that no earmark keeps, so it could starve while earmarks take everything that
+//! becomes free. Therefore, when an earmark ends, its framework makes no new earmark for twice as long as that earmark
+//! had waited. This pause is the turn of the schedulers without demands.
+//!
+//! There is one turn for the whole cluster. If frameworks paused at different times, the earmarks of one would take the
+//! resources that another one leaves.
 
 use super::{
     Planner,
@@ -13,8 +15,8 @@ use super::{
 };
 use proto_types::{AgentId, FrameworkId, ResourceName, Resources, Scalar, time::Monotonic};
 
-/// A turn lasts this many times as long as the ended earmark had waited. An earmark waits for less time than one task
-/// runs. So if a turn lasted only one such wait, the next earmark could always be made before the next task ends.
+/// A turn lasts this many times as long as the ended earmark had waited. That wait is shorter than a task's run time,
+/// so a turn of only one wait could be over before any task ends.
 const TURN_IN_WAITS: u32 = 2;
 /// The earmarks of other frameworks can prolong a turn. But a framework pauses for at most this many times as long as
 /// its own earmark had waited.
@@ -45,7 +47,7 @@ impl Planner {
     }
 
     /// Ends the turn early if a scheduler without demands declines at least one CPU on the agent where the last earmark
-    /// ended. So an idle scheduler hardly delays other frameworks.
+    /// ended. That scheduler has shown that it does not need the resources, so other frameworks need not wait for it.
     pub(crate) fn end_turn(&mut self, agent: &AgentId, framework: &FrameworkId, refused: &Resources) {
         if self.turn.as_ref().is_some_and(|turn| turn.agent == *agent)
             && !self.has_declared(framework)
@@ -55,8 +57,8 @@ impl Planner {
         }
     }
 
-    /// Whether the demand must wait because a scheduler without demands has its turn. The demand waits only if such a
-    /// scheduler has no larger fraction of its fair share than the demand's framework has.
+    /// Whether the demand must wait because the schedulers without demands have their turn. The demand does not wait if
+    /// its framework has a smaller fraction of its fair share than all of those schedulers.
     pub(super) fn yields_turn(
         &self,
         shares: &FairShares,

@@ -62,15 +62,15 @@ impl Planner {
         if has_declared {
             slowness.is_silent = true;
         } else if slowness.rescinded_at != now {
-            // A scheduler without demands gets more time even if it stays silent. Holding offers is its only way to
-            // collect resources.
+            // A scheduler without demands gets more time even if it makes no call. It may hold offers on purpose,
+            // because it has no other way to collect resources for a large task.
             slowness.doublings += 1;
         }
         slowness.rescinded_at = now;
     }
 
     /// Returns the offers to rescind because a demand waits for their resources. A scheduler that is known to be slow
-    /// may keep offers up to its fair share, until its longer time to answer is over.
+    /// gets more time to answer, but only for offers within its fair share.
     fn blocking_offers(&self, cluster: Cluster<'_>, shares: &FairShares) -> Vec<Arc<Offer>> {
         let now = cluster.now.monotonic;
         let age_of = |expires: Monotonic| cluster.config.offer_timeout.saturating_sub(expires.since(now));
@@ -113,8 +113,8 @@ impl Planner {
         demands
     }
 
-    /// Whether the offer contains ports that another framework may need. The sign of this is that the other framework
-    /// was offered its complete earmark on the same agent, and has not used it.
+    /// Whether the offer contains ports that another framework may need. Earmarks keep no ports, so a framework that
+    /// was offered a complete earmark on this agent and has not used it may be waiting for ports.
     fn holds_needed_ports(&self, offer: &Offer) -> bool {
         let mut others = self.earmarks.on(&offer.agent).filter(|(_, earmark)| earmark.framework != offer.framework);
         others.any(|(_, earmark)| earmark.state == State::Offered) && !offer.resources.ports().is_empty()

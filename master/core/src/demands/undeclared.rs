@@ -1,7 +1,7 @@
-//! Handles schedulers that set no demands, such as those of earlier releases. The master cannot know what such a
-//! scheduler waits for, so it kills no tasks on that scheduler's behalf. Instead, the master does not lend the
-//! guarantee of the scheduler's role to other roles. It also asks pools to end tasks for the scheduler on
-//! [trial](super::trials).
+//! Handles schedulers that set no demands, such as those written for earlier versions of Proffer. The master cannot
+//! know what such a scheduler waits for, so it kills no tasks on that scheduler's behalf. Instead, the master does not
+//! lend the guarantee of the scheduler's role to other roles. It also asks pools to [free some resources on
+//! trial](super::trials).
 
 use super::{Planner, change::ClusterChange, trials::Trial};
 use crate::{roles::ancestors, state::cluster::Cluster};
@@ -11,11 +11,11 @@ use std::collections::BTreeSet;
 /// The state of a scheduler that sets no demands, in one role.
 #[derive(Debug, Default)]
 pub(super) struct Undeclared {
-    /// Whether the scheduler may be waiting for resources. This is true if it takes offers and its time to
-    /// set demands is over.
+    /// Whether the scheduler may be waiting for resources. This is true if the scheduler takes offers, and has not set
+    /// demands in the time that a new session gets for that.
     pub(super) may_wait: bool,
     pub(super) trial: Trial,
-    /// Since when a part of the role's guarantee has been neither used by the role nor free.
+    /// Since when the role has been unable to get its whole guarantee, because too few resources are free.
     pub(super) unmet_since: Option<Monotonic>,
 }
 

@@ -1,5 +1,5 @@
-//! Chooses the running tasks (victims) that must end to free resources for earmarks. The search chooses as few and as
-//! young tasks as possible. It chooses tasks only if ending them lets the whole demand fit.
+//! Chooses the running tasks (victims) that must end to free resources for earmarks. The search prefers few victims,
+//! and young ones. It only chooses victims if they free enough for a waiting task, or for a whole gang, to start.
 
 use super::{
     Planner,
@@ -81,7 +81,7 @@ struct VictimSearch<'a> {
     planner: &'a Planner,
     cluster: Cluster<'a>,
     shares: &'a FairShares,
-    /// Whether any scheduler releases tasks on request.
+    /// Whether any scheduler ends tasks on request.
     may_ask: bool,
     chosen: BTreeMap<&'a TaskKey, Victim<'a>>,
     executors: Vec<(&'a AgentId, &'a AgentExecutor)>,
@@ -128,8 +128,9 @@ pub(super) fn keeps_guarantees(
         };
         let used = shares.used_by(&above);
         let left = used.minus(&lost(&above));
-        // Only the resources whose guarantee is met are checked. For example, a role that uses more CPUs than it is
-        // guaranteed can lose the extra CPUs, even if it uses less memory than it is guaranteed.
+        // This only checks the kinds of resources of which the role uses at least its guarantee. For example, a
+        // role that uses more CPUs than it is guaranteed can lose the extra CPUs, even if it uses less memory than
+        // it is guaranteed.
         let met: Vec<_> = guarantee.iter().filter(|(name, amount)| used.get(name) >= *amount).collect();
         if met.is_empty() || met.iter().any(|(name, amount)| left.get(name) < *amount) {
             return false;
@@ -173,8 +174,8 @@ impl<'a> VictimSearch<'a> {
         }
         let guarantee = self.guarantee_of(group);
         let is_due = match guarantee {
-            // The demand's task may already have started on another agent, so the scheduler gets time to
-            // lower its demand.
+            // The demand's task may already have started on another agent. So the scheduler gets time to lower the
+            // demand's count before the master kills anything.
             Some(_) => self.cluster.now.monotonic.since(first.made) >= UPDATE_TIME,
             None => self.may_ask,
         };
@@ -336,9 +337,9 @@ impl<'a> VictimSearch<'a> {
         lack
     }
 
-    /// Returns the tasks that could end for the earmark, best first. Tasks that an earlier pass has already requested
-    /// come first. Further ties go to tasks that need no kill, then to tasks that cover most of `lack`, and then to the
-    /// youngest task.
+    /// Returns the tasks that could end for the earmark, best first. In order of importance, the search prefers tasks
+    /// that an earlier pass has already asked to end, tasks that need no kill, tasks that cover most of `lack`, and
+    /// young tasks.
     fn candidates(
         &self,
         earmark: &Earmark,
@@ -366,10 +367,9 @@ impl<'a> VictimSearch<'a> {
         candidates
     }
 
-    /// Whether the task `victim` may end for the earmark. The task's role must keep its guarantee. The task's framework
-    /// may fall below its fair share in only three cases: the earmark is for a guarantee, the earmark's framework has
-    /// no tasks, or the earmark's framework stays within its own fair share. Without this rule, two frameworks would
-    /// keep taking one task's resources from each other.
+    /// Whether the task `victim` may end for the earmark. The victim's role must keep its guarantee. Unless the earmark
+    /// is for a guarantee, the victim's framework must also be above its fair share. That framework must not fall below
+    /// its share either, except as `may_go_below_share` allows.
     fn may_lose(&self, victim: &Victim<'_>, earmark: &Earmark, is_for_guarantee: bool) -> bool {
         let framework = &victim.key.framework;
         let role = &victim.task.role;
@@ -385,9 +385,12 @@ impl<'a> VictimSearch<'a> {
             && (self.shares.can_spare(framework, role, &lost) || self.may_go_below_share(earmark, victim, &lost))
     }
 
-    /// Whether the earmark may push the victim's framework below its fair share. Two pools (frameworks that end tasks
-    /// on request) could take the resources of a single task from each other for ever. So a pool loses its last task to
-    /// another pool only after that task has run for a while.
+    /// Whether the earmark may push the victim's framework below its fair share. The earmark's framework must have no
+    /// tasks, or stay within its own fair share. Otherwise, two frameworks could take one task's resources from each
+    /// other for ever.
+    ///
+    /// For the same reason, a pool (a framework that ends tasks on request) only loses its last task to another pool
+    /// after that task has run for a while.
     fn may_go_below_share(&self, earmark: &Earmark, victim: &Victim<'_>, lost: &Quantities) -> bool {
         let frameworks = self.cluster.frameworks;
         let has_nothing = frameworks.get(&earmark.framework).is_some_and(|taker| taker.active_tasks == 0);

@@ -36,8 +36,8 @@ impl Planner {
         self.mean_task_length = if mean.is_zero() { length } else { (mean * 15 + length) / 16 };
     }
 
-    /// The latest time at which the task will end. This counts the time limit from the task's latest status update,
-    /// which is safe because that update comes after the task's start.
+    /// The latest time at which the task will end, if that is known. The time limit counts from the task's latest
+    /// status update here. That update comes after the task's start, so the result is never too early.
     pub(crate) fn latest_end(&self, cluster: Cluster<'_>, key: &TaskKey, task: &Task) -> Option<Wall> {
         let kill = self.reclaimed.get(key).copied().or_else(|| *self.victims.get(key)?);
         if let Some(kill) = kill {
@@ -59,9 +59,9 @@ impl Planner {
         Some(latest)
     }
 
-    /// The latest start time that the master promises for the demand. The promise holds unless services or guarantees
-    /// take the resources. There is no promise before the planner has first looked for better agents, because the
-    /// earmarks may still move to agents with a later start.
+    /// The latest start time that the master shows to users for the demand. Services and guarantees can still delay
+    /// that start. Returns `None` until the planner has first looked for better agents, because that search may move
+    /// the earmarks to agents with a later start.
     pub(crate) fn promised_start(&self, cluster: Cluster<'_>, waiting: &PendingDemand) -> Option<Wall> {
         waiting.right?.compare_at?;
         waiting.groups().iter().filter_map(|group| self.certain_start(cluster, group)).min()
@@ -176,8 +176,8 @@ impl Planner {
         Wait::about(age.max(self.mean_task_length))
     }
 
-    /// Estimates how long an earlier earmark will block its resources. The estimate is the time that the earmark has
-    /// already waited, plus the mean run time of a task.
+    /// Estimates how long a new earmark would wait for the resources of `earmark`, which is ahead of it. The estimate
+    /// is the time that `earmark` has already waited, plus the mean run time of a task.
     pub(super) fn time_claimed(&self, cluster: Cluster<'_>, earmark: &Earmark) -> Wait {
         Wait::about(cluster.now.monotonic.since(earmark.made) + self.mean_task_length)
     }

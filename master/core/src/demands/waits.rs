@@ -22,11 +22,11 @@ const BLOCKED_AFTER: Duration = Duration::from_secs(15);
 /// The master reports any other waiting demand after this time. It can report the demand earlier if resources stay idle
 /// for the demand.
 const LONG_AFTER: Duration = Duration::from_secs(300);
-/// A demand counts as passed over if many other tasks have started during its wait. The threshold is this factor times
-/// the number of running tasks.
+/// A demand counts as passed over if the tasks that started during its wait exceed this many times the number of
+/// running tasks.
 const TURNOVERS: u64 = 3;
-/// If resources stay idle for a demand, the master reports the demand after
-/// [`crate::Config::keep_room_for`] divided by this number.
+/// If kept resources stay idle for a demand, the master can report the demand after [`crate::Config::keep_room_for`]
+/// divided by this number.
 const IDLE_DIVISOR: u32 = 6;
 /// The master reports at most this many demands per framework, because finding the tasks that block a
 /// demand visits many agents.
@@ -84,8 +84,8 @@ impl Planner {
         }
     }
 
-    /// Reports whether the master is collecting resources for a service's demand. While the master is collecting, the
-    /// service's scheduler keeps its old instances running.
+    /// Returns the progress of a service's demand, or `None` if the master is not collecting resources for the demand.
+    /// While the master is collecting, the service's scheduler keeps its old instances running.
     fn progress_of(&self, cluster: Cluster<'_>, waiting: &PendingDemand) -> Option<DemandProgress> {
         let is_collecting = !waiting.earmarks.is_empty() || waiting.obstacle == Some(Obstacle::LongTasks);
         // More resources do not help if the scheduler has already left this demand's earmarked resources unused.
@@ -128,8 +128,8 @@ impl Planner {
         })
     }
 
-    /// Finds the schedulers that set no demands and whose role cannot get its guarantee. A part of such a guarantee has
-    /// been neither used by the role nor free for some time.
+    /// Finds the schedulers that set no demands, and whose role has been unable to get its whole guarantee for at least
+    /// `BLOCKED_AFTER`.
     fn unmet_guarantees(&mut self, cluster: Cluster<'_>) -> BTreeMap<FrameworkId, Waits> {
         let now = cluster.now.monotonic;
         let mut by_framework = BTreeMap::<_, Waits>::new();
