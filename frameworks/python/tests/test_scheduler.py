@@ -197,6 +197,45 @@ def test_ctrl_c_calls_on_interrupt(open_cluster, line, stays):
         open_cluster.run("teardown", framework_id)
 
 
+INTERRUPTED_TWICE = """
+import signal, sys, traceback, proffer
+
+ending, grpc_function, event, lock_function = sys.argv[1:]
+
+def interrupt_inside_grpc(frame, seen, _):
+    if (frame.f_back.f_code.co_name, seen, frame.f_code.co_name) == (grpc_function, event, lock_function):
+        sys.setprofile(None)
+        print("second", flush=True)
+        signal.raise_signal(signal.SIGINT)
+
+class Twice(proffer.Scheduler):
+    def on_subscribed(self, framework_id, resumed):
+        signal.raise_signal(signal.SIGINT)
+
+    def on_interrupt(self):
+        getattr(self, ending)()
+        sys.setprofile(interrupt_inside_grpc)
+
+signal.signal(signal.SIGINT, signal.default_int_handler)
+try:
+    Twice().run(suppressed=True, failover_timeout=0)
+except KeyboardInterrupt:
+    print("interrupted")
+    traceback.print_exc()
+"""
+
+
+@pytest.mark.parametrize(
+    "moment", ["stop _close c_return wait", "teardown create call __exit__"], ids=["closing", "calling"]
+)
+def test_a_second_ctrl_c_waits_until_grpc_has_returned(open_cluster, moment):
+    command = [sys.executable, "-c", INTERRUPTED_TWICE, *moment.split()]
+    done = subprocess.run(command, env=open_cluster.environment, capture_output=True, text=True, timeout=TIMEOUT)
+    assert (done.returncode, done.stdout) == (0, "second\ninterrupted\n"), done.stderr
+    # Whether an interrupted grpcio hangs depends on its threads, so the exception must not pass through it at all.
+    assert "grpc/_channel.py" not in done.stderr
+
+
 def test_other_coroutines_use_an_async_scheduler(open_cluster):
     class Waiting(proffer.AsyncScheduler):
         async def on_offers(self, offers):

@@ -10,6 +10,7 @@ import grpc
 import grpc.aio
 
 from proffer.connection.credentials import Token
+from proffer.connection.interrupts import uninterrupted
 from proffer.fork import note_channel
 
 _Channel = TypeVar("_Channel", grpc.Channel, grpc.aio.Channel)
@@ -85,8 +86,10 @@ class Connection:
 
     def close(self) -> None:
         """Closes the channel, which cancels its calls."""
-        self.closed.set()
-        self.channel.close()
+        # Python would wait forever at its exit for the calls of a channel that is half closed.
+        with uninterrupted():
+            self.closed.set()
+            self.channel.close()
 
     def __enter__(self) -> "Connection":
         return self

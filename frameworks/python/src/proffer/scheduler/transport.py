@@ -11,6 +11,7 @@ import grpc
 from google.protobuf.message import Message
 
 from proffer.connection import Cluster, Connection
+from proffer.connection.interrupts import uninterrupted
 from proffer.errors import ProfferError, Unauthenticated, Unavailable, from_rpc
 from proffer.scheduler.core.messages import CallFailed, Received, Replied, StreamDelayed, StreamEnded
 from proffer.v1.scheduler_pb2 import SubscribeRequest
@@ -63,7 +64,9 @@ class GrpcTransport:
             else:
                 self.driver.put(Replied(call, future.result()))
 
-        getattr(self._stub, method).future(request, timeout=_CALL_TIMEOUT).add_done_callback(on_done)
+        # A channel with a call that is half started can never be closed.
+        with uninterrupted():
+            getattr(self._stub, method).future(request, timeout=_CALL_TIMEOUT).add_done_callback(on_done)
 
     def _follow(self, stream: int, request: SubscribeRequest, closed: threading.Event) -> None:
         error: Exception = Unavailable("the master ended the stream")
