@@ -6,7 +6,7 @@ pub(crate) mod update;
 
 use crate::{Answer, Batch, Caller, Cancelled, Command, Job, Phase, Refused, job::CancelCause};
 use batch_api::{
-    ElementId, Ending, JobId, Spec,
+    ElementId, Ending, JobId, Outcome, Spec,
     slurm::is_credential,
     spec::{Array, Condition, Dependencies, Dependency, InvalidSpec},
 };
@@ -293,7 +293,9 @@ impl Batch {
             match self.element(element).cloned() {
                 Some(known) if known.is_active() => self.end_attempt(element, Ending::Requeued),
                 Some(known) if known.phase == Phase::Over => {
-                    let fresh = crate::Element { failures: 0, ..known };
+                    // The requeue takes a cancellation back, so its reason no longer describes the element.
+                    let end = known.end.clone().filter(|end| end.outcome != Outcome::Cancelled);
+                    let fresh = crate::Element { failures: 0, end, ..known };
                     self.retry_at(element, fresh, self.now.wall.0);
                     self.await_aftercorr_again(&job, index);
                 }

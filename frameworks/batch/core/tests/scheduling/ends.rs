@@ -98,6 +98,29 @@ fn a_requeued_element_that_never_started_waits_for_its_counterpart_again() {
 }
 
 #[test]
+fn a_requeued_element_no_longer_shows_why_it_was_cancelled() {
+    let mut world = World::new(&AGENTS);
+    let first = world.submit("ann", r#"{"command": ["x"], "array": "1-2"}"#);
+    let second = world.submit("ann", r#"{"command": ["x"], "array": "1-2", "dependency": "aftercorr:1"}"#);
+    world.end("1_1.1.0", TaskState::Failed, None);
+    world.settle();
+    world.ask(Command::Cancel { job: second, elements: Some(2.into()) }).unwrap();
+    assert_eq!(world.outcome(second), "CANCELLED");
+    world.ask(Command::Requeue { job: first, elements: Some(1.into()) }).unwrap();
+    world.ask(Command::Requeue { job: second, elements: None }).unwrap();
+    for _leader in 0..2 {
+        for index in [1, 2] {
+            let run = world.job(second).run(index).unwrap();
+            assert_eq!((run.state.as_str(), run.end), ("PENDING", None));
+        }
+        let why = world.view().why(second, world.now).unwrap();
+        assert!(why.starts_with("waiting until the corresponding elements"), "{why}");
+        world.crash();
+        world.pass(1);
+    }
+}
+
+#[test]
 fn aftercorr_means_afterok_unless_both_jobs_are_arrays() {
     let plain = r#""command": ["x"]"#;
     let array = r#""command": ["x"], "array": "0-1""#;
