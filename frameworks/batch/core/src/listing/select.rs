@@ -258,7 +258,7 @@ fn lacks_agents(view: &View, job: &Job, agents: &[&AgentInfo], now_ms: u64) -> O
         }
         let all = own.len();
         own.retain(|agent| reservations_admit(&view.policy, &job.spec, agent, now_ms));
-        let is_blocked = own.len() < all && (own.is_empty() || job.unsatisfiable(own.iter().copied()).is_some());
+        let is_blocked = own.len() < all && !job.fits_on(own.iter().copied());
         is_blocked.then_some(Reason::ReqNodeReserved)
     };
     view.partitions_for(&job.spec).into_iter().map(in_partition).reduce(|one, other| other.and(one))?

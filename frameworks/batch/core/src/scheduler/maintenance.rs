@@ -93,7 +93,7 @@ impl Maintenance {
         }
         hosts.extend(self.draining.values().map(|info| info.hostname.as_str()));
         let others = agents.iter().copied().filter(|info| !hosts.contains(info.hostname.as_str()));
-        others.clone().next().is_none() || job.unsatisfiable(others).is_some()
+        !job.fits_on(others)
     }
 
     /// Why maintenance keeps the job off some agents, with numbers. None if it does not.

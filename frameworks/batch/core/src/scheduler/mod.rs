@@ -17,7 +17,7 @@ mod offers;
 pub(crate) mod order;
 pub(crate) mod other_work;
 pub(crate) mod pacing;
-mod pilot_limits;
+pub(crate) mod pilot_limits;
 pub mod pilots;
 pub(crate) mod placement;
 pub(crate) mod preemption;

@@ -14,6 +14,15 @@ pub(super) enum Misfit {
     OtherOwner,
 }
 
+/// Whether an agent is a pilot whose command may submit further ones for this job. Only that command knows how many
+/// pilots it can get, and how large they can be.
+pub(crate) fn may_bring_more(spec: &Spec, agent: &AgentInfo) -> bool {
+    agent.attributes.named(USER_ATTRIBUTE).next().is_some()
+        && spec.time_limit_seconds.is_some()
+        && misfit(spec, agent).is_none()
+        && spec.constraints.iter().all(|constraint| constraint.admits(agent))
+}
+
 /// Why a job would fail on an agent. None for agents that are not pilots.
 pub(super) fn misfit(spec: &Spec, agent: &AgentInfo) -> Option<Misfit> {
     let attribute = |name| agent.attributes.named(name).next().map(ToString::to_string);

@@ -6,6 +6,7 @@ use crate::{
     dependencies::DependencyState,
     scheduler::{
         eligible::own_reservation,
+        pilot_limits,
         placement::{Needs, NodeResources},
     },
 };
@@ -202,23 +203,35 @@ fn cancelled(job: &Job) -> Option<String> {
 }
 
 impl Job {
-    /// Why the job would not fit on these agents even if they were empty, with numbers. None if it would.
+    /// Why the job can never start on these agents, with numbers. None if it fits, or may get a pilot on which it fits.
     #[must_use]
     pub fn unsatisfiable<'a>(&self, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Option<String> {
         let shortage = self.shortage(agents)?;
         Some(format!("{}: {shortage}", needs(self)))
     }
 
-    /// What these agents lack for the job even if they are empty. None if the job fits.
-    fn shortage<'a>(&self, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Option<String> {
+    /// Whether the job would fit on these agents if they were empty.
+    pub(crate) fn fits_on<'a>(&self, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> bool {
+        let fits = self.tasks_that_fit(agents.clone());
+        !fits.is_empty() && Needs::of(&self.spec).place(&fits, agents).is_some()
+    }
+
+    /// The position of each agent, and the number of the job's tasks that fit on it when it is empty.
+    fn tasks_that_fit<'a>(&self, agents: impl Iterator<Item = &'a AgentInfo>) -> Vec<(usize, u32)> {
         let element = Needs::of(&self.spec);
         let fit = |info: &AgentInfo| {
             element.fits(&NodeResources { info, free: &info.resources.quantities(), is_whole: true })
         };
-        let fits: Vec<(usize, u32)> = agents.clone().map(fit).enumerate().collect();
-        if fits.is_empty() || element.place(&fits, agents.clone()).is_some() {
+        agents.map(fit).enumerate().collect()
+    }
+
+    /// As [`Self::unsatisfiable`], but without the job's needs.
+    fn shortage<'a>(&self, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Option<String> {
+        agents.clone().next()?;
+        if self.fits_on(agents.clone()) || agents.clone().any(|agent| pilot_limits::may_bring_more(&self.spec, agent)) {
             return None;
         }
+        let fits = self.tasks_that_fit(agents.clone());
         let most = |name| agents.clone().map(|info| info.resources.scalar(&name)).max().unwrap_or_default();
         let [cpus, mem, gpus] = [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus].map(most);
         let cpu = if cpus.milli() == 1000 { "cpu" } else { "cpus" };

@@ -8,7 +8,7 @@ use batch_api::{
     listing::Amounts,
     pilots::{EmptyPilot, PilotPlan, PilotRequest},
 };
-use batch_core::Caller;
+use batch_core::{Caller, Cluster};
 use serde_json::json;
 
 const fn size(cpus: u64, mem: u64, gpus: u64) -> Amounts {
@@ -127,4 +127,31 @@ fn a_job_stays_off_a_pilot_on_which_it_would_fail() {
     submit(&mut world, "ben", json!({"run_as": access::OWNER, "time_limit_seconds": 60}));
     let plan = world.view().plan_pilots(&Caller::Unknown, &request, world.now).unwrap();
     assert!(plan.new.is_empty() && plan.unsuitable[0].why.contains("belongs to ben"), "{plan:?}");
+}
+
+#[test]
+fn a_job_that_may_get_a_larger_pilot_is_not_told_that_it_never_starts() {
+    let jobs = [
+        ("pilot_user:ann", json!({"cpus": 8, "time_limit_seconds": 60}), false),
+        ("pilot_user:ann", json!({"nodes": 2, "time_limit_seconds": 60}), false),
+        ("pilot_user:ann", json!({"cpus": 8}), true),
+        ("pilot_user:ann", json!({"cpus": 8, "time_limit_seconds": 60, "docker": "image"}), true),
+        ("pilot_user:ann;pilot:1", json!({"time_limit_seconds": 60, "constraints": ["!pilot"]}), true),
+        ("rack:1", json!({"cpus": 8, "time_limit_seconds": 60}), true),
+    ];
+    for (attributes, spec, never_starts) in jobs {
+        let mut world = World::new(&[]);
+        world.join_with("small", "cpus:1;mem:8000", attributes);
+        let id = submit(&mut world, "ann", spec.clone());
+        let job = world.job(id);
+        let view = world.view();
+        let agents = world.agents().map(|(info, _)| (**info).clone()).collect();
+        let cluster = Cluster { agents, limits: Vec::new() };
+        let verdicts = [
+            view.unsatisfiable(&job, cluster.agents.iter()),
+            view.shortage(&job, cluster.agents.iter()),
+            view.why_never(&cluster, &job, world.now.wall.0),
+        ];
+        assert!(verdicts.iter().all(|why| why.is_some() == never_starts), "{attributes} {spec}: {verdicts:?}");
+    }
 }
