@@ -7,15 +7,19 @@ use proto_types::{
 };
 use std::{collections::VecDeque, time::Duration};
 
-/// After a fault of the machine has made a launch fail, the agent waits this long before it takes work again. The agent
-/// has to try, because only another launch can show that the fault has passed.
+/// How long the agent reports a fault of its machine after the fault has made a launch fail.
+///
+/// No check shows whether such a fault has passed. Only another launch can show that. So the agent drops the fault
+/// after this time, in order to get new tasks.
 const RETRY_LAUNCH_AFTER: Duration = Duration::from_secs(15);
 
 /// The time between two attempts to look up a Unix user that the machine did not know.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How long the agent keeps reporting an unknown user or an oversized image, counted from the last launch that failed
-/// for this reason. Such a condition needs an expiry, because there may never be another task with that user or image.
+/// How long the agent reports an unknown Unix user, or an image that is too large. The time counts from the last launch
+/// that failed for this reason.
+///
+/// These conditions must expire, because no later task may ever use that user or image again.
 const LASTING_FAULT_RETENTION: Duration = Duration::from_secs(600);
 
 /// The maximum number of faults from failed launches that the agent remembers. The same limit applies to
@@ -88,8 +92,11 @@ impl Conditions {
         condition
     }
 
-    /// Whether an image is too large for this machine. After an image first fails for lack of disk space, the agent
-    /// tries to free space, and the condition expires. If the image then fails again, it counts as too large.
+    /// Whether the image that `fault` names is too large for this machine.
+    ///
+    /// When an image fails for lack of disk space for the first time, the agent remembers the image and tries to free
+    /// space. The condition for that failure expires after a short time. If the same image fails again after that, the
+    /// image counts as too large.
     fn is_too_large(&mut self, fault: &AgentCondition) -> bool {
         let launch_conditions = self.launch_faults.iter().map(|recorded| &recorded.condition);
         let mut of_image = launch_conditions.filter(|condition| condition.subject == fault.subject);
@@ -116,9 +123,11 @@ impl Agent {
         self.change_conditions(|conditions| conditions.unwritable = unwritable);
     }
 
-    /// If a status update blames the machine for a task's failure, records that fault as a condition of the agent. This
-    /// happens before the master gets the update. The agent only trusts the built-in executor, because a custom
-    /// executor could report a false fault to keep other work off the agent.
+    /// Records a condition of the agent if `status` says that a fault of the machine has made the task fail. The agent
+    /// calls this before it sends `status` to the master.
+    ///
+    /// The agent believes only the built-in executor, and removes the fault from the update of a custom executor. A
+    /// custom executor could report a false fault to keep other work off the agent.
     pub(crate) fn note_machine_fault(&mut self, executor: &ExecutorId, status: &mut TaskStatus) {
         let Some(fault) = status.machine_fault() else { return };
         let now = self.now.monotonic;
@@ -156,8 +165,8 @@ impl Agent {
             let is_repaired = |fault: &LaunchFault| fault.next_lookup.is_some() && fault.condition.subject == name;
             self.change_conditions(|conditions| conditions.launch_faults.retain(|fault| !is_repaired(fault)));
         }
-        // Only answer if the master on the current connection has asked about a user. After a reconnect, the master may
-        // be of release 0.4, which cannot read the answer.
+        // The agent may have connected to another master while the lookup ran. That master may have version 0.4, which
+        // cannot read the answer. So only answer a master that has asked about a user on this connection.
         if for_master && self.link.as_ref().is_some_and(|link| link.asks_for_users) {
             self.send_to_master(None, FromAgent::UserLookedUp { name, is_known });
         }

@@ -17,8 +17,10 @@ pub struct Config {
     /// The GPUs that tasks may get. The list has at least as many entries as the agent's `gpus` resource. With `None`,
     /// the agent knows of no GPUs, and does not hide any GPU from tasks.
     pub gpus: Option<Vec<GpuDevice>>,
-    /// The machine-wide index of each GPU. If a program can open all GPUs of the machine, the agent tells it by these
-    /// indexes which GPUs to use. If a GPU has no entry here, the program gets the GPU's name instead.
+    /// The index of each GPU among all GPUs of the machine.
+    ///
+    /// The agent puts these indexes into variables such as `CUDA_VISIBLE_DEVICES`, which tell a program which GPUs to
+    /// use. If a GPU has no entry here, `CUDA_VISIBLE_DEVICES` has the GPU's name from `gpus` instead.
     pub gpu_indexes: BTreeMap<GpuDevice, usize>,
     pub has_amd_gpus: bool,
     /// The cores that tasks may be pinned to, in order of preference. If the list is empty, no task is pinned.
@@ -48,8 +50,8 @@ pub struct Config {
     /// How many times in a row a built-in executor may die soon after its start. If the executor dies more often, the
     /// agent fails the tasks that are queued for it.
     pub restarts_max: u32,
-    /// The delay before the second restart in a row of a built-in executor. The delay doubles with each further
-    /// restart. The first restart is immediate.
+    /// The delay before the agent restarts a built-in executor that has died twice in a row. The delay doubles with
+    /// each further death. After the first death, the agent restarts the executor at once.
     pub restart_backoff: Duration,
     /// How many ids of ended and acknowledged tasks the agent remembers, so that it never starts these tasks again.
     pub finished_max: usize,

@@ -16,11 +16,15 @@ use std::sync::Arc;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogIndex(pub u64);
 
-/// An action for the shell. The shell keeps the order of effects that have the same recipient.
+/// An action that the shell must carry out. The shell is the code around this crate, and does all I/O. It carries out
+/// the effects for one [`Recipient`] in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Effect {
-    /// The journal record that must be written before the shell carries out this effect, if any. An effect for a master
-    /// also waits until [`Durability`](crate::Durability) counts the record as safe.
+    /// The shell must write this journal record before it carries out the effect. With `None`, the effect does not
+    /// wait.
+    ///
+    /// An effect for a master may also have to wait for a sync of the journal. See
+    /// [`Durability::safe`](crate::Durability::safe).
     pub after: Option<LogIndex>,
     pub body: Body,
 }
@@ -69,7 +73,8 @@ pub enum Body {
     /// Look up a Unix user, and report the result.
     LookUpUser {
         name: String,
-        /// Whether the master has requested the lookup. Otherwise, the agent is checking an unknown user again.
+        /// True if the master has requested the lookup. False if a launch has failed because this user was unknown, and
+        /// the agent is checking whether the user exists by now.
         for_master: bool,
     },
     Changed(Change),

@@ -141,8 +141,9 @@ impl Agent {
             .all(|framework| framework.executors.is_empty() && framework.tasks.values().all(tasks::Task::is_over))
     }
 
-    /// Whether an operator has marked the agent as GONE, and the agent has no new id yet. Such an agent stops all its
-    /// tasks and executors. It then asks for a new id when it next connects to a master.
+    /// Whether a master has marked the agent as GONE, and the agent has no new id yet.
+    ///
+    /// Such an agent stops all its tasks and executors. It then asks for a new id when it next connects to a master.
     #[must_use]
     pub fn is_gone(&self) -> bool {
         self.id.is_none() && self.cluster.is_some()

@@ -26,7 +26,8 @@ pub(crate) enum RegistrationState {
 pub(crate) struct Link {
     pub(crate) id: LinkId,
     pub(crate) registration_state: RegistrationState,
-    /// Whether the master has asked over this connection whether a Unix user exists.
+    /// Whether the master has sent a question about a Unix user on this connection. Only such a master is known to
+    /// understand the answer.
     pub(crate) asks_for_users: bool,
     master_timeout: Duration,
     timer: Option<TimerKey>,
@@ -68,8 +69,9 @@ impl Agent {
             return;
         }
         let registration_state = self.link.as_ref().map_or(RegistrationState::NotSent, |link| link.registration_state);
-        // The master sends this ping while it reads a large registration. Keep waiting even if the master's epoch is
-        // outdated, because the master only learns of the higher epoch once it has read the whole registration.
+        // The master sends this ping while it is still reading a large registration. The agent keeps waiting, even if
+        // the master's epoch is lower than the agent's. The master must read the whole registration to learn that a
+        // higher epoch exists, so the agent must not close the link yet.
         if registration_state == RegistrationState::Sent && message == ToAgent::Ping(REGISTRATION_PING) {
             self.reset_master_timeout();
             return;
@@ -170,7 +172,8 @@ impl Agent {
         self.view_changed = true;
         self.reset_master_timeout();
         self.was_refused_as_copy = false;
-        // Masters older than release 0.5 only learn of a full disk from a pong, so send a pong now.
+        // A master older than version 0.5 only learns of a full disk from a pong, which is the answer to a ping. So
+        // send a pong now, without waiting for a ping.
         if self.conditions.is_disk_full() {
             self.pong();
         }
@@ -179,8 +182,9 @@ impl Agent {
     /// Handles a master's refusal of the registration. The agent does not record the master's epoch, because the master
     /// may belong to another cluster.
     ///
-    /// The agent shows any master's reason to the operator. But it obeys the reason `Gone` only if the epoch is
-    /// current.
+    /// The reason `Gone` makes the agent stop all its tasks. So the agent ignores that reason if it has seen a higher
+    /// epoch than this master's. It passes every other refusal to the shell, whatever the epoch is, so that the
+    /// operator sees the reason.
     fn on_refused(&mut self, link: LinkId, epoch: Epoch, reason: RefusedReason, message: String) {
         if reason == RefusedReason::Gone && self.is_stale_epoch(epoch) {
             self.close_stale_link(link, epoch);
@@ -194,8 +198,8 @@ impl Agent {
         self.close_link(link, Closed::Refused { reason, message });
     }
 
-    /// Stops all frameworks, because an operator has marked the agent as GONE. When no task or executor is left, the
-    /// agent asks for a new id on its next connection to a master.
+    /// Stops all frameworks, because a master has marked the agent as GONE. When no task or executor is left, the agent
+    /// asks for a new id on its next connection to a master.
     fn abandon(&mut self) {
         let frameworks: Vec<_> = self.frameworks.by_id.keys().cloned().collect();
         self.append(Fact::Abandoned);

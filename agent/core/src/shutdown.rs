@@ -5,8 +5,10 @@ use proto_types::{ExecutorId, FrameworkId, KillPolicy, TaskKey, executor_message
 use std::time::Duration;
 
 impl Agent {
-    /// Stops a framework's tasks and executors. The agent still sends the tasks' status updates to the master, unless
-    /// the reason for the shutdown is that the agent was marked as GONE (`FrameworkState::Abandoned`).
+    /// Stops a framework's tasks and executors.
+    ///
+    /// With the state `ShutDown`, the agent still sends the tasks' status updates to the master. The state `Abandoned`
+    /// means that the agent was marked as GONE. The agent then sends no updates.
     pub(crate) fn on_shutdown_framework(&mut self, framework: &FrameworkId, framework_state: FrameworkState) {
         let Some(known) = self.frameworks.by_id.get_mut(framework) else { return };
         let was_shutting_down = known.state != FrameworkState::Active;
@@ -30,7 +32,8 @@ impl Agent {
     }
 
     fn shut_down_framework(&mut self, framework: &FrameworkId, reason: Reason) {
-        // If the agent was marked as GONE and all tasks of the framework had ended, the framework is already removed.
+        // The framework may be missing. An agent that was marked as GONE has just forgotten the framework's ended
+        // tasks, and has removed the framework if nothing else was left.
         let Some(known) = self.frameworks.by_id.get(framework) else { return };
         let executors: Vec<ExecutorId> = known.executors.keys().cloned().collect();
         let tasks: Vec<TaskKey> = known

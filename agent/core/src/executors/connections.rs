@@ -115,7 +115,8 @@ impl Agent {
     }
 
     fn send_subscribed(&mut self, connection: ConnectionId) {
-        // An agent that was marked as GONE has no id, but must still stop its executors. It sends the dummy id "none".
+        // An agent that was marked as GONE has no id. It still accepts its executors, because it must stop them. The
+        // message `Subscribed` needs an agent id, so such an agent sends the dummy id "none".
         let Some(agent) = self.id.clone().or_else(|| AgentId::new("none").ok()) else {
             debug_assert!(false, "the placeholder is a valid id");
             return;

@@ -21,9 +21,12 @@ impl Agent {
         self.shut_down_executor(framework, id);
     }
 
-    /// Postpones a launch if a custom executor with the same id must exit first. That is the case if the existing
-    /// executor is stopping, or if it is idle and the launch describes the executor differently. Returns the launch if
-    /// it can go ahead now.
+    /// Postpones a launch until an old custom executor with the same id has exited. Returns the launch if it need not
+    /// wait.
+    ///
+    /// A launch waits in two cases. In the first case, the old executor is already stopping. In the second case, the
+    /// old executor has no tasks, and the launch has a different `ExecutorInfo`. This function then shuts the old
+    /// executor down.
     pub(crate) fn hold_for_next_executor(&mut self, order: AgentLaunch) -> Option<AgentLaunch> {
         let wanted = order.launch.executor.as_ref().filter(|wanted| !wanted.id.is_built_in());
         let Some(wanted) = wanted.filter(|_| self.takes_launches(&order.framework)) else { return Some(order) };
@@ -69,8 +72,11 @@ impl Agent {
         }
     }
 
-    /// Removes and returns the launches that wait for this executor's exit. If the framework or the agent is stopping,
-    /// this refuses the launches right now, because the framework's record may be removed together with the executor.
+    /// Removes the launches that wait for this executor's exit, and returns them so that the caller can start them.
+    ///
+    /// If the framework or the agent is stopping, this function passes the launches to `launch`, which refuses them,
+    /// and returns nothing. The refusal cannot wait, because the caller removes the executor next. That may also remove
+    /// the framework's record, which says that the framework is stopping.
     pub(super) fn take_held_launches(&mut self, framework: &FrameworkId, id: &ExecutorId) -> Vec<AgentLaunch> {
         let Some(executor) = self.frameworks.change_executor(framework, id) else {
             debug_assert!(false, "end_with_tasks removes the executor only after this call");
@@ -88,9 +94,10 @@ impl Agent {
     /// Reports the tasks that a dead custom executor never received as DROPPED, so that the scheduler can launch them
     /// again.
     ///
-    /// A queued task was certainly not received. A sent task counts as not received only if the executor seems to have
-    /// left because it was idle: it had ended an earlier task, and it exited with 0. Otherwise, the executor may have
-    /// started the task without reporting it, and a new launch would fail again.
+    /// A task that is still queued has certainly not reached the executor. For a task that was sent but has no update
+    /// yet, the agent must guess. An executor that has ended an earlier task and then exits with 0 has probably exited
+    /// because it was idle, just before the task arrived. The agent drops a sent task only in that case. In any other
+    /// case, the task itself may have made the executor exit, and a new launch would fail again.
     pub(super) fn drop_unstarted(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else {
             debug_assert!(false, "on_executor_dead has just found the executor");

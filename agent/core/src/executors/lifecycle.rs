@@ -270,9 +270,11 @@ impl Agent {
         self.restart_or_remove(framework, id, message);
     }
 
-    /// Restarts a dead built-in executor if it has tasks, and removes it otherwise. After too many failed starts in a
-    /// row, the agent fails the tasks that are still queued. Tasks that were already sent may still be running, so the
-    /// agent keeps restarting the executor, which can then adopt these tasks.
+    /// Restarts a dead built-in executor if the executor has tasks. Otherwise, removes the executor.
+    ///
+    /// If the executor has died too often in a row, the agent fails the tasks that it has not sent to the executor yet.
+    /// The agent does not fail the tasks that it has sent, because their processes may still run. It keeps restarting
+    /// the executor, so that a new process of the executor can adopt these tasks.
     fn restart_or_remove(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else {
             debug_assert!(false, "on_executor_dead has just found the executor");

@@ -46,8 +46,10 @@ impl Durability {
         self.synced = self.written;
     }
 
-    /// The last record that a message to a master may depend on. This record and all earlier records are written, and
-    /// the records that need a sync are also synced.
+    /// Returns the number up to which the journal's records are safe. A message to a master may only depend on safe
+    /// records.
+    ///
+    /// A record is safe once it is written, and neither that record nor an earlier one still waits for a sync.
     #[must_use]
     pub fn safe(&self) -> LogIndex {
         LogIndex(if self.needs_sync > self.synced { self.synced } else { self.written })

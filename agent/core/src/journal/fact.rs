@@ -13,7 +13,7 @@ pub enum Fact {
         agent: AgentId,
         cluster: ClusterId,
     },
-    /// An operator has marked the agent as GONE. The agent's id is no longer valid, and no master waits for the agent's
+    /// A master has marked the agent as GONE. The agent's id is no longer valid, and no master waits for the agent's
     /// status updates.
     Abandoned,
     /// The agent has seen a master with this new highest epoch, and refuses masters with lower epochs from now on.
@@ -86,10 +86,11 @@ impl Fact {
         matches!(self, Self::Identified { .. } | Self::Abandoned | Self::EpochSeen(_))
     }
 
-    /// Whether the fact must be synced before a master learns of it.
+    /// Whether the fact must be synced to the disk before a master learns of it.
     ///
-    /// A task's end must be synced. If a crash of the machine lost that record, the agent would report the task again,
-    /// as failed. The start of a task or an executor needs no sync, because their processes die in the crash too.
+    /// The end of a task must be synced. Otherwise, the agent could report a task as FINISHED, lose that record in a
+    /// crash of the machine, and then report the same task as FAILED. The start of a task or an executor needs no sync.
+    /// A crash that loses such a record also ends the process that the record describes.
     #[must_use]
     pub fn should_be_synced(&self) -> bool {
         match self {

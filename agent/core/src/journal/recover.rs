@@ -18,10 +18,11 @@ use std::{
     sync::Arc,
 };
 
-/// The agent assumes that a journal has lost at most this many status updates of one task. A crash of the machine can
-/// lose non-terminal updates, because they are not synced, and a damaged file can lack any update. After a possible
-/// loss, the agent skips this many sequence numbers. Otherwise, it could reuse a number, and the master would discard
-/// the new update as a duplicate.
+/// How many sequence numbers of a task the agent skips if the journal may have lost some of the task's updates.
+///
+/// A crash of the machine can lose non-terminal updates, because the agent does not sync them. A damaged file can lack
+/// any update. The master may already have received the lost updates. If the agent used their numbers again, the master
+/// would discard the new updates as duplicates. The agent assumes that no task has lost more updates than this number.
 pub(crate) const UPDATES_LOST_MAX: u64 = 1_000_000;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -159,12 +160,13 @@ impl Agent {
     fn allow_for_lost_updates(&mut self) {
         for key in self.frameworks.select(|task| !task.is_over()) {
             if let Some(task) = self.frameworks.change_task(&key) {
-                // Skip the numbers that lost updates may have used. An earlier run may have skipped too, without a
-                // record in the journal. So also go up to the wall clock's value, which is higher than any number of
-                // that run.
+                // Skip the sequence numbers that lost updates may have used. Adding a constant is not enough: an
+                // earlier run of the agent may have added it too, and the journal may have lost the updates of that
+                // run. So the number also rises to the wall clock in milliseconds, which is normally higher than the
+                // numbers of that run.
                 task.sequence = (task.sequence + UPDATES_LOST_MAX).max(self.now.wall.0);
-                // A lost update may have told the scheduler that the task will never start. The executor may therefore
-                // adopt the task if it is running, but must not start it.
+                // One of the lost updates may have told the scheduler that the task will never start. So the task must
+                // not start now. `Orphaned` only lets the executor adopt the task if the task already runs.
                 task.delivery = Delivery::Orphaned;
             }
         }

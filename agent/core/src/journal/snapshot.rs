@@ -32,8 +32,9 @@ impl Agent {
         }
         match (self.id.clone(), self.cluster.clone(), AgentId::new("none")) {
             (Some(agent), Some(cluster), _) => facts.push(Fact::Identified { agent, cluster }),
-            // The agent was marked as GONE, so it has a cluster but no id. `Identified` restores the cluster, but needs
-            // an id. The snapshot passes the dummy id "none", which `Abandoned` discards at once.
+            // The agent was marked as GONE, so it has a cluster but no id. Only the fact `Identified` can restore the
+            // cluster, and that fact needs an agent id. So the snapshot uses the dummy id "none". The next fact,
+            // `Abandoned`, removes that id again.
             (None, Some(cluster), Ok(agent)) => facts.extend([Fact::Identified { agent, cluster }, Fact::Abandoned]),
             _ => {}
         }
@@ -57,8 +58,9 @@ fn framework_facts(id: &FrameworkId, framework: &Framework, facts: &mut Vec<Fact
     let (from_earlier_start, present): (Vec<_>, Vec<_>) = active.partition(|task| task.is_from_earlier_start);
     let orphaning: BTreeSet<_> = from_earlier_start.iter().map(|task| &task.executor).collect();
     launch_facts(id, from_earlier_start, facts);
-    // Write the start of these executors a second time. The replay then takes them for restarted, so that they adopt
-    // the tasks written above instead of starting them. The tasks written below are not affected.
+    // The executors in `orphaning` were restarted after the tasks above were launched. A second `ExecutorStarting` fact
+    // records such a restart. On replay, that fact makes the executor adopt the tasks above instead of starting them
+    // again. The tasks in `present` come after the fact, so it does not affect them.
     let again = orphaning.into_iter().filter_map(|executor| framework.executors.get(executor));
     facts.extend(again.map(starting));
     launch_facts(id, present, facts);

@@ -36,7 +36,10 @@ impl CoreLoad {
 }
 
 impl Agent {
-    /// Assigns cores to the tasks that request them. Tasks share cores only if the agent offers more cpus than it has cores.
+    /// Assigns cores to the tasks that request exclusive cores.
+    ///
+    /// Each task gets the cores with the fewest pinned tasks. So two tasks share a core only if the agent's resource
+    /// `cpus` is larger than its number of cores.
     pub(crate) fn assign_cores(&self, tasks: &mut [Arc<TaskInfo>]) {
         let mut load = None;
         for task in tasks.iter_mut().filter(|task| task.exclusive_cores()) {

@@ -71,8 +71,10 @@ impl Agent {
         self.gpu_index(&name).unwrap_or(name)
     }
 
-    /// Takes the number of GPUs in `resources` out of `free`. `free` caches the list of free GPUs, and is filled when a
-    /// GPU is first needed.
+    /// Removes as many GPUs from `free` as `resources` asks for, and returns those GPUs.
+    ///
+    /// `free` is the list of free GPUs. The caller may pass `None`. The list is then computed when a GPU is first
+    /// needed.
     pub(crate) fn assign_free(&self, resources: &Resources, free: &mut Option<Vec<GpuDevice>>) -> Vec<GpuDevice> {
         // An earlier release may have launched a task with a fraction of a GPU. Such a task gets no GPU of its own.
         self.take_free(resources.gpus().unwrap_or(0), free)
@@ -119,9 +121,10 @@ impl Agent {
         tasks.flat_map(|task| &task.gpus).chain(executors.flat_map(|executor| &executor.gpus))
     }
 
-    /// Assigns GPUs to the tasks and executors that an earlier release launched with `gpus` resources, but without
-    /// choosing devices. Otherwise, the agent would count the GPUs that these processes use as free, and could give the
-    /// same GPUs to new tasks.
+    /// Assigns GPUs to the tasks and executors that have the resource `gpus`, but no assigned GPUs.
+    ///
+    /// An earlier version of the agent launched such processes without choosing GPUs for them. Without an assignment,
+    /// the agent would consider their GPUs free, and could give the same GPUs to new tasks.
     pub(crate) fn assign_missing_gpus(&mut self) {
         let mut free = Some(self.free_gpus());
         for (framework, id) in self.frameworks.all_executors() {
@@ -156,9 +159,11 @@ impl Agent {
         Arc::new(info)
     }
 
-    /// Sets the environment variables that tell a program to use these GPUs. The variables override values from the
-    /// user, because such values may come from another machine. If a process can open only its own GPUs, the built-in
-    /// executor later renumbers the GPUs in these variables.
+    /// Sets the environment variables that tell a program to use these GPUs.
+    ///
+    /// This overwrites any values that the user has set, because those values may describe the GPUs of another machine.
+    /// The built-in executor may later hide all other GPUs from the process. It then also renumbers the GPUs in these
+    /// variables.
     pub(crate) fn set_gpu_variables(
         &self,
         environment: &mut BTreeMap<String, String>,

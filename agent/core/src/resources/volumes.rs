@@ -8,8 +8,10 @@ use std::time::Duration;
 const RETRY: Duration = Duration::from_secs(10);
 
 impl Agent {
-    /// Starts wiping the volumes. A volume that is already being wiped is skipped, because the second wipe could remove
-    /// the data of a new volume with the same id.
+    /// Starts to remove the data of these volumes.
+    ///
+    /// This skips a volume whose removal has already begun. Once the first removal has ended, a new volume may get the
+    /// same id. A second removal could then destroy the data of that new volume.
     pub(crate) fn on_wipe(&mut self, volumes: Vec<VolumeId>) {
         for volume in volumes {
             if self.wiping.insert(volume.clone()) {

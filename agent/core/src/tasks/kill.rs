@@ -53,7 +53,7 @@ impl Agent {
         }
     }
 
-    /// Records why the master kills these tasks. The first cause stays.
+    /// Records why the master kills these tasks. A task that already has a cause keeps it.
     pub(crate) fn record_kill_cause(&mut self, framework: &FrameworkId, tasks: &[TaskId], cause: KillCause) {
         for task in tasks {
             if let Some(task) =
@@ -162,9 +162,10 @@ impl Agent {
         }
     }
 
-    /// Passes a `TaskControl`, such as a new time limit for a task, to the built-in executor. An executor keeps running
-    /// when its agent is upgraded, so the executor may be of an older release that only understands the message as
-    /// text.
+    /// Passes a `TaskControl`, such as a new time limit for a task, to the built-in executor.
+    ///
+    /// An executor keeps running when its agent is upgraded, so the executor may have an older version. If the executor
+    /// does not know the message `ControlTask`, the agent sends the same request as text.
     pub(crate) fn on_control_task(&mut self, framework: &FrameworkId, control: TaskControl) {
         if control.drops_successors {
             let first = TaskKey { framework: framework.clone(), task: control.task.clone() };

@@ -17,13 +17,15 @@ use unacknowledged::UpdateQueue;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct GroupId(pub(crate) u64);
 
-/// Whether an executor may have seen a task.
+/// Whether the agent has sent a task to its executor, and to which process of the executor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Delivery {
     /// The task waits for its executor, and was never sent.
     Queued,
-    /// The task was sent to the executor's current process. After the agent restarts, it assumes this state for the
-    /// tasks in the journal, because the journal does not record whether a task was sent.
+    /// The agent has sent the task to the executor's current process.
+    ///
+    /// The journal does not record whether a task was sent. So a restarted agent assumes this state for each launch
+    /// that it reads from the journal.
     Sent,
     /// The task may have been sent to an earlier process of the executor. The current process may adopt the task, but
     /// must not start it again.
@@ -41,12 +43,12 @@ pub(crate) struct Task {
     pub(crate) gpus: Vec<GpuDevice>,
     pub(crate) group: Option<GroupId>,
     pub(crate) delivery: Delivery,
-    /// Whether the executor was restarted after the task's launch. A snapshot must preserve this order, so that its
-    /// replay marks the task as `Delivery::Orphaned`.
+    /// Whether the executor was restarted after the task's launch. If so, a snapshot of the journal lists the launch
+    /// before the restart, so that a replay marks the task as `Delivery::Orphaned`.
     pub(crate) is_from_earlier_start: bool,
     pub(crate) latest: TaskStatus,
-    /// The number that the executor gave to the latest update that the agent accepted for this task. The agent resets
-    /// this field to 0 each time the executor starts.
+    /// The executor numbers the updates of each task. This is the number of the latest update that the agent has
+    /// accepted. The agent resets the field to 0 each time the executor starts.
     pub(crate) number: u64,
     pub(crate) unacknowledged: UpdateQueue,
     pub(crate) sequence: u64,
@@ -58,7 +60,8 @@ pub(crate) struct Task {
     /// The timer for the deadline by which a custom executor must have stopped the task. The field stays set after the
     /// timer has fired.
     pub(crate) kill_limit: Option<TimerKey>,
-    /// Why the master kills the task, if it does so for a reason of its own.
+    /// Why the master kills the task, for example to drain the agent. This is `None` unless the master itself has
+    /// decided on the kill.
     pub(crate) kill_cause: Option<KillCause>,
     pub(crate) retry: Option<TimerKey>,
     pub(crate) retries: u32,

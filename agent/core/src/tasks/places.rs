@@ -1,5 +1,8 @@
-//! Remembers the resources of ended tasks that the master holds back for replacement tasks. The resources of one such
-//! task are called its place. The agent lists the places when it registers, so that a newly elected master knows them.
+//! Remembers the resources of ended tasks, so that a new leader can keep those resources for replacement tasks.
+//!
+//! When a task with the option `keep_place` ends, the master keeps the task's resources free for a replacement. These
+//! resources are called the task's place. The agent lists the places when it registers, because a newly elected master
+//! does not know them.
 
 use proto_types::{FrameworkId, Resources, Role, TaskInfo, TaskKey, link::KeptPlace, time::Monotonic};
 use std::collections::VecDeque;
@@ -34,9 +37,10 @@ impl Places {
         });
     }
 
-    /// Treats a newly launched task as the replacement of an ended task, and forgets the entry of that ended task. It
-    /// picks the oldest entry with the same framework, role and resource amounts. Entries with other amounts belong to
-    /// other apps.
+    /// Forgets the place of the ended task that the newly launched `task` replaces.
+    ///
+    /// The agent has to guess which task that is. It picks the oldest ended task with the same framework, role and
+    /// amounts of resources. An ended task with other amounts belongs to another app.
     pub(crate) fn on_launched(&mut self, framework: &FrameworkId, role: &Role, task: &TaskInfo, now: Monotonic) {
         self.expire(now);
         let is_own = |place: &Place| place.key.framework == *framework && place.role == *role;

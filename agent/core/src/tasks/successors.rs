@@ -69,8 +69,10 @@ impl Chains {
             && self.by_first_task.get(&chain_of(framework, task)).is_some_and(|chain| !chain.queue.is_empty())
     }
 
-    /// Holds status updates back. The agent sends them with the next update that cannot wait, when a chain of
-    /// successors ends, or at the next tick.
+    /// Holds status updates back, so that the agent can send them to the master in one batch.
+    ///
+    /// The agent sends the batch at the first of three events: it sends an update that cannot wait, a chain has no
+    /// tasks left, or the next tick arrives.
     pub(crate) fn defer(&mut self, written: Option<LogIndex>, updates: Vec<(FrameworkId, TaskStatus)>) {
         self.deferred.extend(updates);
         self.deferred_written = self.deferred_written.max(written);
@@ -97,8 +99,10 @@ impl Agent {
         self.launch(order);
     }
 
-    /// Queues a successor at the end of its chain. A large launch arrives in several messages, so the chain may already
-    /// exist, and the chain's first task may already have ended.
+    /// Queues a successor at the end of its chain, and creates the chain if necessary.
+    ///
+    /// A large launch arrives in several messages. So an earlier message may have created the chain, and the chain's
+    /// first task may have ended by now.
     fn enqueue_successor(&mut self, framework: &FrameworkId, successor: Successor) {
         let key = TaskKey { framework: framework.clone(), task: successor.info.id.clone() };
         if self.chains.waiting.contains_key(&key) || self.frameworks.task(&key).is_some() {

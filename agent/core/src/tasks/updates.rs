@@ -49,8 +49,9 @@ impl Agent {
             ended.extend(self.frameworks.task(&key).filter(|task| task.is_over()).map(|_| key));
         }
         if can_wait {
-            // A successor is queued behind each of these tasks, so their updates can wait for a batch. For short tasks,
-            // handling one message per update would cost the master and the scheduler more than the task itself costs.
+            // Each of these tasks has a successor that takes over its resources, so the master does not need the
+            // updates at once. The agent collects them into a batch. With very short tasks, one message per update
+            // would cost the master and the scheduler more time than the tasks themselves take.
             self.chains.defer(written, accepted);
         } else {
             self.send_updates(written, accepted);
@@ -153,8 +154,10 @@ impl Agent {
         status
     }
 
-    /// Remembers the resources of an ended task, so that the master can hold them back for a replacement. Skips a task
-    /// that gets no replacement here: its framework is shutting down, or it was killed for another role's guarantee.
+    /// Remembers the resources of an ended task, so that the master can keep them free for a replacement task.
+    ///
+    /// This skips a task whose framework is shutting down. It also skips a task that the master has killed to free
+    /// resources for another role's guarantee. Neither task gets a replacement on this agent.
     fn remember_place(&mut self, key: &TaskKey) {
         let framework = self.frameworks.by_id.get(&key.framework).filter(|known| known.state == FrameworkState::Active);
         let Some(task) = framework.and_then(|framework| framework.tasks.get(&key.task)) else { return };
