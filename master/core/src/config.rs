@@ -14,11 +14,15 @@ pub struct Config {
     pub ping_interval: Duration,
     /// An agent is unreachable after this many unanswered pings.
     pub ping_misses: u32,
-    /// How long a new leader waits for agents to register again, as long as most agents are missing.
+    /// The longest time that a new leader waits for agents to register again. Once half of the agents have registered,
+    /// the remaining agents may get a shorter time.
     pub reregistration_timeout: Duration,
     /// How long an agent may be unreachable before the master marks the agent and its tasks as gone.
     pub gone_after: Duration,
-    /// How long the master keeps resources idle for a demand while the demand waits for tasks that have no time limit.
+    /// How long the master waits for tasks without a time limit to free resources for a demand.
+    ///
+    /// The master does not expect a task to end if the task has already run for this long. It also gives up the
+    /// resources that it has kept for a demand if they have been idle for this long.
     pub keep_room_for: Duration,
     /// The time between two heartbeats on a scheduler's event stream.
     pub heartbeat_interval: Duration,

@@ -64,8 +64,11 @@ pub enum Input {
 }
 
 impl Input {
-    /// Whether this input changes only tasks and amounts of resources, and no state or setting of a framework, agent or
-    /// role. Do not rely on this while an agent drains, because the end of a task can complete the drain.
+    /// Whether this input can only change tasks and amounts of resources. Such an input does not change the state or
+    /// the settings of any framework, agent or role.
+    ///
+    /// The answer is not reliable while an agent drains. The end of a task can then complete the drain, which changes
+    /// the agent's state.
     pub(crate) fn changes_only_tasks_and_amounts(&self) -> bool {
         matches!(
             self,
@@ -160,8 +163,9 @@ pub enum OperatorCall {
     /// `None` removes the key.
     StoreAccess(Vec<(String, Option<Arc<[u8]>>)>),
     StoreServers(Vec<ServerChange>),
-    /// Replaces the budgets of all job policies. The core does not store the budgets, because the shell stores them
-    /// together with the records about users.
+    /// Replaces the budgets of all job policies. Each policy comes with the name of its batch framework.
+    ///
+    /// The core keeps the budgets only in memory. The shell stores them, together with the records about users.
     SetBudgets(Vec<(String, access::budget::Budgets)>),
     /// Reads the resource usage of tasks that are not batch jobs. The reply omits the billing periods that ended at or
     /// before the given time.

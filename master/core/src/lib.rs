@@ -87,15 +87,17 @@ pub struct Master {
     /// When the master last marked an agent as unreachable.
     last_marked_unreachable: Option<Monotonic>,
     missing_agents: Option<MissingAgents>,
-    /// A new leader counts down until half of the known agents have registered again. This many are still needed.
+    /// How many more agents must register with this new leader until half of the expected agents are back. At zero, the
+    /// leader shortens its wait for the remaining agents.
     returns_needed: usize,
     unknown_users: agents::unknown_users::UnknownUsers,
-    /// The last log entry that removed a framework or marked an agent as lost. A reply that could reveal such a removal
-    /// waits until this entry is stored.
+    /// The last log entry that removed a framework, marked an agent as unreachable or gone, or forgot a gone agent. A
+    /// message that could reveal such a change waits until this entry is stored.
     last_removal: Option<LogIndex>,
     /// This is set if the registry replaces a lost one, or was restored from a backup.
     adoption: Option<Adoption>,
-    /// The highest epoch that an agent or scheduler has reported, if the registry has no record of that epoch.
+    /// This is set if an agent or a scheduler has seen an epoch that the registry does not know. The value is the
+    /// highest such epoch. See `Master::on_later_epoch`.
     later_epoch: Option<Epoch>,
     /// The encrypted records about users, tokens and machines, by key. Each record is paired with the principal that
     /// stored it. The core keeps the records only to write them into snapshots.
@@ -110,9 +112,11 @@ impl Master {
         self.end_batch(effects);
     }
 
-    /// Handles one input of a batch. The shell carries out the batch's effects after [`Master::end_batch`]. The master
-    /// publishes changes in the resource use of frameworks, agents and roles only once per batch. It publishes every
-    /// other change at once.
+    /// Handles one input of a batch. The shell carries out the batch's effects after [`Master::end_batch`].
+    ///
+    /// Many inputs only change how many resources a framework, an agent or a role uses. The master postpones the new
+    /// views of those records, so that it publishes each of them once per batch. It publishes every other change at
+    /// once.
     pub fn handle_in_batch(&mut self, now: Now, input: Input, effects: &mut Vec<Effect>) {
         self.now = now;
         self.writing_to(effects, |master| {
@@ -120,7 +124,8 @@ impl Master {
             // and so change the agent's state.
             let can_wait = input.changes_only_tasks_and_amounts() && master.agents.draining.is_empty();
             if !can_wait {
-                // Publish the postponed changes first, so that they do not wait for this input's log entries.
+                // Publish the postponed changes of earlier inputs first. This input may write to the log, and a view
+                // that is published after that write would have to wait until the write is stored.
                 master.publish_records();
             }
             master.dispatch(input);

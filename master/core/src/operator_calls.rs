@@ -245,8 +245,9 @@ impl Master {
         Ok(OperatorReply::Located { framework: key.framework.clone(), agent, link })
     }
 
-    /// Locates a task that the master does not know by trusting the agent that the caller names. The task may have
-    /// ended before this term, and the agent may still have the task's files.
+    /// Answers with the agent that the caller names, because the master itself does not know the task.
+    ///
+    /// The task may have ended before this master became the leader, and the agent may still have the task's files.
     fn locate_by_hint(&self, framework: Option<FrameworkId>, agent: Option<AgentId>) -> Option<OperatorReply> {
         let framework = framework?;
         let agent = agent?;

@@ -81,11 +81,13 @@ pub(crate) struct Agent {
     pub(crate) services: crate::effect::ServiceUse,
     pub(crate) borrowed: Borrowed,
     pub(crate) offered: Resources,
-    /// The resources that earmarks have saved on this agent for waiting tasks. These resources are not part of `free`.
+    /// The resources that the master keeps on this agent for tasks that wait to be launched. These resources are not
+    /// part of `free`.
     pub(crate) kept: Resources,
     pub(crate) free: Resources,
-    /// Whether the planner saves resources on this agent for waiting tasks, in so-called earmarks. If so, the earmarks
-    /// get the free resources first whenever the agent changes.
+    /// Whether the agent has earmarks. An earmark collects resources for a waiting task as they become free.
+    ///
+    /// Whenever such an agent changes, its earmarks take free resources before the master offers the rest.
     pub(crate) has_earmarks: bool,
     /// The resources that this agent keeps free for unused guarantees, by role.
     pub(crate) guarantees: Vec<GuaranteePart>,
@@ -257,7 +259,8 @@ impl Agent {
         self.active_tasks + self.lost_tasks == 0 && self.orphans.is_empty()
     }
 
-    /// Whether the agent's resources may be offered and used. It must be connected, active and not broken.
+    /// Whether the agent's resources may be offered and used. The agent must be connected and in service, and its
+    /// machine must have no fault that stops all work.
     pub(crate) fn may_be_offered(&self) -> bool {
         self.state == AgentState::Connected
             && self.duty == AdminState::Active

@@ -17,9 +17,10 @@ pub(crate) struct Conditions {
     /// The conditions as the agent has sent them. Some of them may be caused by a user's mistake and not by
     /// the machine.
     pub(super) reported: Vec<AgentCondition>,
-    /// The conditions that the master blames on the machine, the worst first.
+    /// The conditions that are really faults of the machine, in the master's judgement. The worst condition comes
+    /// first.
     pub(crate) present: Vec<AgentCondition>,
-    /// When a condition that prevents tasks last began or ended.
+    /// The last time at which one of the [`Conditions::failing`] conditions began or ended.
     pub(super) since: Wall,
     /// The frameworks that get no offers of this agent until its conditions change. Each of them has tried to launch a
     /// task that a condition prevents.
@@ -71,8 +72,10 @@ impl Master {
         self.planner.mark_guarantees_outdated();
     }
 
-    /// Whether the machine is to blame for a condition. If the whole cluster lacks something that a task needs, the
-    /// task is at fault, and waiting would not help.
+    /// Whether a condition is the fault of the agent's machine, and not of the task that has revealed the condition.
+    ///
+    /// For example, a task needs a container engine, and its agent has none. If another agent has an engine, the
+    /// machine is at fault. If no agent has one, the task is at fault, because it could not run anywhere.
     fn is_machine_fault(&self, condition: &AgentCondition) -> bool {
         let has_engine = |agent: &Agent| agent.counts() && agent.info.attributes.named(DOCKER_ENGINE).next().is_some();
         match condition.kind {
@@ -99,8 +102,8 @@ impl Master {
         }
     }
 
-    /// Returns the agent's condition that prevents the task from running there. `executor` is the custom executor that
-    /// must start for the task, if there is one.
+    /// Returns a condition of the agent that prevents the task from running there, if the agent has one. `executor` is
+    /// the task's custom executor, or `None` if the task uses the built-in executor.
     pub(crate) fn condition_against(
         &self,
         agent: &AgentId,

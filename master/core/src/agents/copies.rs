@@ -1,8 +1,9 @@
 //! Refuses a second machine that registers with a copy of an agent's disk while the original machine still answers.
 //!
-//! A copy looks just like the original machine after a reboot, whose old link may still seem open. So the master pings
-//! the agent on the old link. The newly registering machine (the newcomer) must retry until the original answers that
-//! ping, or until the old link times out.
+//! The master cannot tell from the registration whether it comes from a copy, or from the original machine after a
+//! reboot. Both have the agent's id and a new boot id, and in both cases the agent's old link may still seem open. So
+//! the master pings the agent on the old link, and makes the registering machine (the newcomer) retry. If the ping gets
+//! an answer, the newcomer is a copy. If the old link times out, the master admits the newcomer.
 
 use crate::{Body, LinkId, Master};
 use proto_types::{
@@ -12,8 +13,10 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// The master stops reporting a copy if the copy has not tried to register for this long. A running copy
-/// retries much more often.
+/// The master reports a machine with a copy of an agent's disk as a condition of that agent. The condition ends if the
+/// machine has not tried to register for this long.
+///
+/// A copy that still runs retries much more often.
 const FORGET_AFTER: Duration = Duration::from_secs(30);
 
 /// The master tracks at most this many other machines that try to register with one agent's id.
@@ -26,9 +29,10 @@ pub(crate) struct Copies {
     /// When another machine tries to register as this agent, the master pings the original machine. This maps the other
     /// machine's boot id to the number of that ping.
     pings: BTreeMap<String, u64>,
-    /// The number of the latest answered ping.
+    /// The number of the latest ping that the original machine has answered.
     answered: u64,
-    /// When the master last refused a copy, and the condition that reports it.
+    /// When the master last refused a machine with a copy of the agent's disk, and the agent condition that tells users
+    /// about the copy.
     refused: Option<(Monotonic, AgentCondition)>,
 }
 

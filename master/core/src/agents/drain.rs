@@ -79,8 +79,8 @@ impl Master {
         }
     }
 
-    /// Rescinds all offers of the agent. `written` is the log entry that has made the offers outdated, and later
-    /// messages about the agent wait for that entry.
+    /// Rescinds all offers of the agent, because the log entry `written` has changed the agent. Later messages about
+    /// the agent wait until that entry is stored.
     pub(crate) fn rescind_agent_offers(&mut self, id: &AgentId, written: LogIndex) {
         let Some(agent) = self.agents.change(id) else { return };
         agent.written = Some(written);
@@ -96,8 +96,10 @@ impl Master {
         self.agents.account(id);
     }
 
-    /// Sets the timer for the drain's deadline. The timer is monotonic, so changes of the wall clock do not move the
-    /// deadline within a term.
+    /// Sets the timer for the deadline of the agent's drain.
+    ///
+    /// The deadline is a time on the wall clock, but the timer uses the monotonic clock. So a later jump of the wall
+    /// clock does not move the timer.
     pub(crate) fn arm_drain(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.change(id) else { return };
         self.timers.cancel(agent.drain_timer.take());
@@ -124,8 +126,8 @@ impl Master {
         let before = std::mem::replace(&mut framework.drain_policy, policy);
         framework.written = Some(self.out.append(&framework.principal, framework.fact()));
         if before != DrainPolicy::StopTasks {
-            // Under the old policy, running drains have not killed this framework's tasks. The new policy may require
-            // killing them now.
+            // The old policy may have let this framework's tasks keep running on draining agents. The new policy may
+            // not allow that, so check each draining agent again.
             for agent in self.agents.draining.clone() {
                 self.kill_for_drain(&agent);
             }
@@ -140,23 +142,26 @@ impl Master {
         framework.drain_policy.keeps_tasks(drain) && !framework.removed && !is_overdue(agent, drain)
     }
 
-    /// Tells a draining agent to kill its tasks. Before the drain's deadline, this skips tasks whose framework's drain
-    /// policy keeps them running. The master repeats the kills whenever the agent registers again.
+    /// Tells a draining agent to kill its tasks. The master repeats the kills whenever the agent registers again.
+    ///
+    /// A framework's drain policy can let its tasks keep running. This function skips such tasks until the drain's
+    /// deadline.
     pub(crate) fn kill_for_drain(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
         let AdminState::Draining(drain) = agent.duty else { return };
         // An agent without a link gets the kills when it registers again.
         let Some(link) = agent.link else { return };
         let after = agent.written;
-        // After the deadline, `max_grace` is zero too, so that no executor can delay the kill.
+        // After the deadline, the tasks get no grace period. `max_grace` is zero as well, so that not even a custom
+        // executor can delay the kill.
         let (policy, max_grace) = if is_overdue(agent, drain) {
             (KillPolicy::HARD, Some(Duration::ZERO))
         } else {
             (KillPolicy::default(), drain.max_grace)
         };
         let mut kills: BTreeMap<FrameworkId, Vec<TaskId>> = BTreeMap::new();
-        // Include a spared task if its framework is already killing it, so that the drain's `max_grace` limits that
-        // kill.
+        // A task that the drain lets run may already be stopping, because its framework has killed it. Send a kill for
+        // that task too, so that the task gets no longer than the drain's `max_grace` to stop.
         let is_due = |key: &TaskKey| !self.is_spared_by_drain(agent, key) || agent.kills.contains_key(key);
         for key in self.tasks_of_agent(id).into_iter().filter(is_due).chain(agent.orphans.keys().cloned()) {
             kills.entry(key.framework).or_default().push(key.task);
@@ -196,10 +201,11 @@ impl Master {
         }
     }
 
-    /// Whether the drain is complete: the agent is connected and runs no tasks.
+    /// Whether the drain is complete, which means that the agent is connected and runs no tasks.
     ///
-    /// A gone agent cannot resend updates. So a drain that will mark the agent as gone also waits until the frameworks
-    /// have acknowledged the agent's last updates. This wait ends at the drain's deadline.
+    /// A drain with `mark_gone` also waits until the frameworks have acknowledged the last updates of the agent's
+    /// tasks. The reason is that the agent cannot resend those updates once it is gone. The drain stops waiting for the
+    /// acknowledgements at its deadline.
     fn is_drained(&self, id: &AgentId) -> bool {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Connected) else {
             return false;
@@ -208,8 +214,10 @@ impl Master {
         agent.is_idle() && !agent.duty.drain().is_some_and(waits)
     }
 
-    /// Sets the reason of a KILLING or KILLED update to `AgentDraining` if the agent drains. The agent sets it too, but
-    /// not for a framework's own kill, after its own restart, or in version 0.5.
+    /// Sets the reason of a KILLING or KILLED update to `AgentDraining` if the agent drains.
+    ///
+    /// The agent usually sets this reason itself. It does not if the framework has requested the kill, if the agent has
+    /// restarted since the kill, or if the agent has version 0.5.
     pub(crate) fn with_drain_reason(&self, agent: &AgentId, mut status: TaskStatus) -> TaskStatus {
         if self.agents.get(agent).is_some_and(|agent| agent.duty.drain().is_some()) {
             status.mark_drained();

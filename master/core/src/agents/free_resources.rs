@@ -2,9 +2,11 @@
 
 use proto_types::{Resources, resources::Value};
 
-/// Subtracts `used` from `total`. Tasks can use more than `total` has, if the agent has shrunk or if a task's
-/// reservation was lost together with the registry. This function subtracts such an excess from the unreserved
-/// resources first, and then from idle reservations.
+/// Returns the part of an agent's resources `total` that is left after subtracting `used`.
+///
+/// `used` may contain resources that `total` lacks. That happens if the agent has restarted with fewer resources. It
+/// also happens if a task uses a reservation that was lost with the registry. This function takes such an excess from
+/// the unreserved resources first. If those are not enough, it takes the rest from unused reservations.
 pub(crate) fn unused(total: &Resources, used: &Resources) -> Resources {
     let left = total.minus(used);
     if total.contains(used) {

@@ -13,9 +13,11 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// A new leader may find an agent that is already unreachable. It waits at least [`crate::Config::gone_after`] divided
-/// by this number before it marks that agent as gone. Without this minimum, a wall clock that jumps ahead would remove
-/// agents at once.
+/// A new leader gives each unreachable agent a minimum time before it marks the agent as gone. That time is
+/// [`crate::Config::gone_after`] divided by this number.
+///
+/// The new leader computes from the wall clock how long an agent has been unreachable. Without the minimum, a wall
+/// clock that has jumped ahead would make the leader remove the agents at once.
 const GONE_AFTER_DIVISOR: u32 = 14;
 
 impl Master {
@@ -27,14 +29,17 @@ impl Master {
         }
     }
 
-    /// Computes how long a new leader still waits for an agent that became unreachable at `since`.
+    /// Computes how much longer a new leader waits before it marks an unreachable agent as gone. The agent has been
+    /// unreachable since `since`.
     pub(crate) fn gone_timeout_left(&self, since: Wall) -> Duration {
         let away = Duration::from_millis(self.now.wall.0.saturating_sub(since.0));
         self.config.gone_after.saturating_sub(away).max(self.config.gone_after / GONE_AFTER_DIVISOR)
     }
 
-    /// Marks an agent as gone because it has been unreachable for too long. From then on, the master no longer expects
-    /// the agent to return with tasks that the master does not know.
+    /// Marks an agent as gone because it has been unreachable for too long, and reports its tasks as GONE.
+    ///
+    /// While an agent may still return, it may bring tasks that this master does not know. From now on, the master no
+    /// longer expects such tasks from this agent.
     pub(crate) fn on_gone_timeout(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Unreachable) else {
             return;

@@ -12,11 +12,14 @@ use proto_types::{
 };
 use std::collections::BTreeSet;
 
-/// If more than one in this many agents is missing, the master's own network is probably at fault. The master then
-/// marks only one agent as unreachable per ping interval.
+/// If more than the fraction `1 / MASS_OUTAGE_DIVISOR` of the agents is missing, the master's own network is probably
+/// at fault.
+///
+/// The master then marks only one agent as unreachable per ping interval.
 const MASS_OUTAGE_DIVISOR: usize = 5;
 
-/// How the role tree counted an agent's resources before the agent became unreachable or gone.
+/// Says which sums in `Roles` included an agent's resources before the agent became unreachable or gone. The master
+/// must subtract the resources from those sums.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CountedAs {
     /// Whether the agent's resources counted towards the cluster's total.
@@ -32,7 +35,8 @@ impl CountedAs {
     }
 }
 
-/// How many agents were missing when the master last had to decide whether to mark one as unreachable.
+/// The number of missing agents. The master counts them when it must decide whether to mark an agent as unreachable, so
+/// the number may be outdated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MissingAgents {
     at: Monotonic,
@@ -142,8 +146,8 @@ impl Master {
         if let Some(agent) = self.agents.change_unseen(id)
             && let Some(later) = agent.liveness.number.checked_sub(number)
         {
-            // An answer to an older ping counts too, because a ping can be queued behind large launches for longer than
-            // the ping interval.
+            // The pong may answer an older ping, because a ping can wait behind large launches for longer than the ping
+            // interval. Such a pong still shows that the agent is alive. Only the pings after `number` stay unanswered.
             agent.liveness.unanswered = agent.liveness.unanswered.min(u32::try_from(later).unwrap_or(u32::MAX));
         }
     }

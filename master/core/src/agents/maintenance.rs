@@ -76,8 +76,8 @@ impl Master {
             self.end_maintenance(id, &principal);
         } else if duty.drain().is_none() {
             let mut drain = Drain::default();
-            // A drain with this flag ends with the maintenance. An agent that an operator has deactivated does not get
-            // the flag, so it stays out of service.
+            // With `maintenance` set, the agent goes back into service when the maintenance ends. An agent that an
+            // operator has deactivated must stay out of service, so only an active agent gets the flag.
             drain.maintenance = duty == AdminState::Active;
             self.drain(id, &principal, drain);
         } else if let AdminState::Draining(mut drain) = duty {

@@ -51,8 +51,8 @@ pub(crate) struct Agents {
     offerable: BTreeSet<AgentId>,
     /// The agents that the next allocation round must examine.
     pub(crate) dirty: BTreeMap<AgentId, Handle>,
-    /// The changed agents whose free resources the master must give to earmarks, which save resources for
-    /// waiting tasks.
+    /// The agents that have earmarks and have changed. An earmark collects resources for a waiting task. The master
+    /// must still pass the free resources of these agents to their earmarks.
     pub(crate) to_keep: BTreeSet<AgentId>,
     pub(crate) touched: Touched<AgentId>,
     pub(crate) draining: BTreeSet<AgentId>,
@@ -94,8 +94,8 @@ impl Agents {
         self.unregistered.iter().filter_map(|id| self.get(id)).any(|agent| agent.state == AgentState::Recovered)
     }
 
-    /// Whether an agent has failed to register with this leader in time, so that this leader has marked the
-    /// agent as unreachable.
+    /// Whether this leader has marked some agent as unreachable because the agent did not register with it in time.
+    /// `term_began` is the time at which this master became the leader.
     pub(crate) fn have_failed_to_return(&self, term_began: Wall) -> bool {
         let mut missing = self.unregistered.iter().filter_map(|id| self.get(id));
         missing.any(|agent| agent.state == AgentState::Unreachable && agent.since >= term_began)
@@ -205,7 +205,10 @@ impl Agents {
     }
 
     /// Applies `change`, recomputes the agent's free resources, and marks the agent for the next allocation round.
-    /// `change` may only affect offers or earmarks, because this function does not recompute [`Agent::unused`].
+    ///
+    /// `change` may change which resources are offered, or kept for waiting tasks. It must not change which resources
+    /// the agent has or its tasks use, because this function relies on the cached result of [`Agent::unused`]. Call
+    /// [`Agents::account`] after such a change.
     pub(crate) fn account_after(&mut self, id: &AgentId, change: impl FnOnce(&mut Agent)) {
         let Some(agent) = self.by_id.get_mut(id) else { return };
         change(agent);

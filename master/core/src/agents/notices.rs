@@ -1,5 +1,7 @@
-//! Sends agent notices to the schedulers that have declared a drain policy. A notice describes an agent's drain and
-//! maintenance. A scheduler also gets notices about the agents that run its tasks.
+//! Sends agent notices to schedulers. A notice has an agent's description, its drain and its planned maintenance.
+//!
+//! Only a scheduler whose drain policy is not `StopTasks` gets notices. It gets one whenever the drain or maintenance
+//! of any agent changes. It also gets one when an agent registers with tasks of its framework.
 
 use crate::{Master, agents::Agent, frameworks::Framework};
 use proto_types::{
@@ -23,21 +25,25 @@ impl Master {
         }
     }
 
-    /// Tells a new session about all agents that drain, have maintenance planned, or have run the framework's tasks.
+    /// Sends the first notices to a scheduler that has just opened a session.
+    ///
+    /// The notices cover each agent that drains, has planned maintenance, or has run tasks of the framework.
     pub(crate) fn send_notice_snapshot(&mut self, framework: &FrameworkId) {
         if let Some(listener) = self.frameworks.get(framework).filter(|framework| wants_notices(framework)) {
             let is_affected = |agent: &Agent| agent.duty.drain().is_some() || agent.unavailability.is_some();
             let agents = self.agents.iter().filter(|(id, agent)| is_affected(agent) || listener.agents.contains(*id));
-            // Draining agents go first. The snapshot may need several events, and a scheduler forgets every drain that
-            // the first event does not list.
+            // The notices may not fit into one event. The first event makes the scheduler forget all earlier notices.
+            // So draining agents go first, or the scheduler would believe for a moment that their drains have ended.
             let mut agents: Vec<_> = agents.collect();
             agents.sort_by_key(|(_, agent)| (agent.duty.drain().is_none(), agent.unavailability.is_none()));
             self.notify(framework, &agents.into_iter().map(|(id, _)| id.clone()).collect::<Vec<_>>(), true);
         }
     }
 
-    /// Sends the framework a notice about an agent that has just registered with tasks of that framework. The agent's
-    /// hostname or attributes may have changed, possibly under an earlier leader that could not notify the framework.
+    /// Sends the framework a notice about an agent that has just registered with tasks of that framework.
+    ///
+    /// The agent's hostname or attributes may have changed. This master cannot tell whether the framework knows of such
+    /// a change, because an earlier leader may have stored the change and failed before it sent a notice.
     pub(crate) fn send_registration_notice(&mut self, framework: &FrameworkId, agent: &AgentId) {
         if self.frameworks.get(framework).is_some_and(wants_notices) {
             self.notify(framework, std::slice::from_ref(agent), false);
@@ -67,8 +73,10 @@ impl Master {
     }
 }
 
-/// Whether the master sends agent notices to the framework's scheduler. Schedulers of earlier releases declare no drain
-/// policy, and cannot read notices.
+/// Whether the master sends agent notices to the framework's scheduler.
+///
+/// A scheduler with the default policy `StopTasks` gets none. It may be too old to declare a drain policy, and such a
+/// scheduler cannot read notices.
 fn wants_notices(framework: &Framework) -> bool {
     framework.drain_policy != DrainPolicy::StopTasks && framework.session.is_some()
 }

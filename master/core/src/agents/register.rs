@@ -67,8 +67,9 @@ impl Master {
         self.record_reported_frameworks(&id, link, &registration.executors, &registration.tasks);
         self.record_reported_executors(&id, registration.executors);
         self.reconcile_reported_tasks(&id, registration.tasks, state_before == Some(AgentState::Unreachable));
-        // Save the resources of the agent's ended tasks for their replacements. Start with the task that ended last,
-        // because the master may have freed the resources of older tasks long ago.
+        // Each place has the resources of an ended task, which the master keeps free for the task's replacement. The
+        // agent lists the oldest place first. Start with the newest, because the master may have given the resources of
+        // older places to other tasks long ago.
         for place in registration.places.into_iter().rev() {
             self.plan(|planner, cluster| planner.keep_reported_place(cluster, &id, place));
         }
@@ -85,7 +86,8 @@ impl Master {
         self.agents.account(&id);
     }
 
-    /// The period over which agents should spread their registrations with the next leader.
+    /// Returns the time over which the agents should spread their registrations after the next failover, so that they
+    /// do not all reach the new leader at once.
     pub(super) fn reconnect_within(&self) -> Duration {
         let agents = u32::try_from(self.agents.iter().len()).unwrap_or(u32::MAX);
         REGISTRATION_PAUSE * agents
@@ -124,8 +126,9 @@ impl Master {
             );
             return Err((RefusedReason::NotLeader, message));
         }
-        // An agent that names this cluster was admitted earlier. If the master has no record of it, the agent was
-        // marked as gone and later forgotten, unless the record was lost with the registry.
+        // An agent only knows the cluster's id if a master has admitted the agent before. If this master has no record
+        // of such an agent, there are two possible causes. Either the record was lost with the registry, or the agent
+        // was marked as gone and later forgotten. In the second case, the agent is still gone.
         let gone = |id: &AgentId| match self.agents.get(id) {
             Some(agent) => agent.state == AgentState::Gone,
             None => registration.cluster.is_some() && !self.may_be_lost_agent(id),
@@ -158,8 +161,8 @@ impl Master {
     ) -> Option<LogIndex> {
         let old = self.agents.get(id).map(|agent| (Arc::clone(&agent.info), agent.state));
         let mut written = None;
-        // The master stores the new principal. From then on, only the holder of this certificate may
-        // register with this agent id.
+        // If the agent registers with a verified principal that differs from the stored one, the master stores the new
+        // principal. From then on, only that principal may register with this agent id.
         let is_claimed =
             principal.is_verified() && self.agents.get(id).is_some_and(|agent| agent.principal != *principal);
         if is_claimed || old.as_ref().is_none_or(|(old, _)| **old != *info) {

@@ -1,12 +1,14 @@
 //! Decides who owns a reservation, and which tasks may use it.
 //!
-//! Any task of the role may use a reservation that an operator has made. A reservation that a scheduler has made is
-//! only for its owner's tasks, and for tasks that name one of the reservation's volumes. The master also offers such a
-//! reservation to other users' schedulers, so that they can name a volume. It stops offering the reservation to a
-//! scheduler that tries to use it for other work.
+//! If an operator has made a reservation, any task of the reservation's role may use it.
 //!
-//! The framework that made a reservation can keep it for itself (see `Reserved::keeper`). The master then treats the
-//! owner's other frameworks like the frameworks of other users.
+//! If a scheduler has made a reservation, two kinds of tasks may use it: the tasks of the reservation's owner, and
+//! tasks that use one of the reservation's volumes. To allow the second kind, the master also offers the reservation to
+//! the schedulers of other users. If such a scheduler tries to launch a task there without one of the volumes, the
+//! master rejects the task, and stops offering other users' reservations to that scheduler.
+//!
+//! The framework that made a reservation can also keep it for itself (see `Reserved::keeper`). The master then treats
+//! the owner's other frameworks like the frameworks of other users.
 
 use crate::{
     Master,
@@ -24,11 +26,14 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-/// The longest default failover timeout that Proffer's commands and worker pools use. Frameworks of those kinds never
-/// reserve resources.
+/// The longest default failover timeout of Proffer's commands and worker pools.
+///
+/// Their frameworks never reserve resources. So when the master guesses who made an old reservation, it only considers
+/// frameworks with a longer timeout.
 const COMMANDS_FAILOVER_MAX: Duration = Duration::from_secs(60);
 
-/// Selects which reservations of its roles a framework is offered. Each variant includes the variants before it.
+/// Says whose reservations the master offers to a framework, among the reservations for the framework's roles. Each
+/// variant allows everything that the variants before it allow.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum OfferedReservations {
     OfOperators,
@@ -50,11 +55,13 @@ impl Reserved {
         !self.by.is_verified() || self.by == *principal || self.by.is_service() && principal.is_service()
     }
 
-    /// Returns the framework that made this reservation, if that framework keeps `other` from using the reservation.
+    /// Returns the framework that made this reservation, if it keeps the reservation for itself, so that the framework
+    /// `other` must not use it.
     ///
-    /// A named framework keeps its reservations until it is removed. An unnamed framework keeps only reservations with
-    /// volumes. It loses them when its scheduler is neither connected nor expected, because the scheduler may return
-    /// under a new id.
+    /// A named framework keeps its reservations until it is removed. An unnamed framework keeps only the reservations
+    /// that have volumes, and only while its scheduler is connected or is expected back after a failover. A scheduler
+    /// that has left may return with a new framework id, and must then be able to use its volumes. A service never
+    /// keeps a reservation from another service.
     pub(super) fn keeper<'a>(&self, other: &Framework, frameworks: &'a Frameworks) -> Option<&'a Framework> {
         let id = self.framework.as_ref().filter(|id| other.info.id.as_ref() != Some(*id))?;
         let maker = frameworks.get(id).filter(|maker| !maker.removed)?;
@@ -101,8 +108,11 @@ impl Agent {
         usable.iter().filter(is_offered).cloned().collect()
     }
 
-    /// Writes the owner and the framework of each of a new task's volumes into the task's description. The agent stores
-    /// this information beside the volume's data. Also updates `volume_uses` from the task.
+    /// Adds two facts about each volume of a new task to the task's description: the volume's owner, and the named
+    /// framework that made the volume, if any.
+    ///
+    /// The agent stores these facts beside the volume's data. This function also records the task's volumes in
+    /// `volume_uses`.
     pub(crate) fn describe_volumes(&mut self, task: &mut Arc<TaskInfo>, frameworks: &Frameworks) {
         let owner = |resource: &Resource| {
             let volume = resource.kind.volume.as_ref()?;
@@ -147,7 +157,9 @@ impl Cluster<'_> {
 }
 
 impl Master {
-    /// Checks that a task or an executor uses no reservation that is meant for other work.
+    /// Checks that the framework `id` may use each reservation in `resources`, which a task or an executor requests.
+    ///
+    /// The reservations in `named` are always allowed, because the launch uses one of their volumes.
     pub(crate) fn check_reservations(
         &self,
         plan: &mut Plan,
@@ -192,8 +204,10 @@ impl Master {
         reserved
     }
 
-    /// Makes the next allocation round look at the agents on which this framework has made reservations. The framework
-    /// may have lost its exclusive claim, so other frameworks of the same owner may now get those reservations.
+    /// Makes the next allocation round look at the agents on which this framework has made reservations.
+    ///
+    /// The framework may have stopped keeping those reservations for itself (see `Reserved::keeper`). Other frameworks
+    /// of the same owner may then get offers for them.
     pub(crate) fn offer_reservations_again(&mut self, id: &FrameworkId) {
         if !self.frameworks.get(id).is_some_and(|framework| framework.has_reserved) {
             return;
@@ -216,8 +230,11 @@ impl Master {
         }
     }
 
-    /// Masters before 0.5 did not store whether a scheduler made a reservation, so this function guesses. The other old
-    /// reservations stay open to all tasks of their role, until the owner's scheduler sends the reservation again.
+    /// Guesses which old reservations a scheduler has made, and marks them. Masters before version 0.5 did not store
+    /// this.
+    ///
+    /// An old reservation that this function does not mark stays open to all tasks of its role, until a scheduler of
+    /// its owner sends the reservation again.
     pub(crate) fn migrate_reservations(&mut self) {
         let mut found = Vec::new();
         for (id, agent) in self.agents.iter() {
@@ -237,8 +254,9 @@ impl Master {
         let is_owners = |framework: &Framework| {
             is_lasting(framework) && framework.principal == *by && framework.info.roles.contains(&info.role)
         };
-        // If a service uses the role, the reservation may belong to an app. `by` may then name an operator who only
-        // changed the reservation, so do not take that user for the owner.
+        // Assume that a user's scheduler made the reservation if the user `by` has a long-lived framework in the
+        // reservation's role. Do not assume that if a service also has the role. The reservation may then belong to an
+        // app, and `by` may be an operator who has only changed the reservation.
         let has_scheduler = || {
             by.user().is_some()
                 && !self.is_role_of_service(&info.role)

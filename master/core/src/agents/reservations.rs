@@ -43,15 +43,18 @@ impl Master {
         let old = agent.reservations.get(&info.id);
         if let Some(old) = old {
             self.check_change(framework, old, "reservation.id")?;
-            // Keep the old volumes, because a scheduler that only changes the amounts does not mean to destroy data.
+            // A scheduler that only wants to change the amounts may leave out the volumes, and that must not destroy
+            // their data. So a named framework always keeps its old volumes. Any other framework keeps them if the
+            // request lists no volumes.
             if self.is_named(framework) || framework.is_some() && info.volumes.is_empty() {
                 for (volume, size) in &old.info.volumes {
                     info.volumes.entry(volume.clone()).or_insert(*size);
                 }
             }
         }
-        // Skip the owner check only if the request repeats an operator's reservation unchanged. Repeating another
-        // user's reservation must fail, or the scheduler would believe that it owns the reservation.
+        // A request that repeats an operator's reservation unchanged skips the owner check. Every other request for an
+        // existing reservation needs that check, even if it changes nothing. Otherwise, a scheduler could repeat
+        // another user's reservation with success, and would believe that it owns the reservation.
         if let Some(old) = old.filter(|old| old.is_schedulers() || *old.info != info) {
             self.check_owner(framework, old, "reservation.id")?;
         }
@@ -235,7 +238,8 @@ impl Master {
         })
     }
 
-    /// Returns the agent if it is connected. The master only knows which resources are in use on a connected agent.
+    /// Returns the agent, or a refusal if the agent is not connected. Without a connection, the master cannot know
+    /// which of the agent's resources are in use.
     fn connected_agent(&self, id: &AgentId) -> Result<&Agent, Refusal> {
         let Some(agent) = self.agents.get(id) else {
             return Err(if self.expects_lost_agents() && self.may_be_lost_agent(id) {
@@ -251,8 +255,10 @@ impl Master {
         }
     }
 
-    /// Returns the offers that the master must rescind if the agent's resources become `total`. A framework may reserve
-    /// what it is offered, so the result includes all offers of this agent that the caller holds.
+    /// Returns the offers that the master must rescind if a reservation changes the agent's resources to `total`.
+    ///
+    /// If the caller is a framework, the result has all of that framework's offers of this agent, because a framework
+    /// may reserve resources that it is offered.
     ///
     /// Fails if a task would lose resources. A framework's call also fails if another framework would lose an offer.
     fn conflicting_offers(
@@ -287,8 +293,11 @@ impl Master {
     }
 
     /// Checks that the role's limits allow reserving the additional resources `more`. If the caller is a framework,
-    /// this also checks the guarantees of other roles. `taken_back` lists the offers that the master will rescind
-    /// anyway. Returns any further offers that the master must rescind so that an operator's reservation fits.
+    /// this also checks the guarantees of other roles.
+    ///
+    /// `taken_back` lists the offers that the master will rescind anyway, so their resources do not count towards the
+    /// limits. An operator's reservation may fit only if the master rescinds all offers of the role. In that case, this
+    /// function returns those offers. Otherwise, it returns an empty set.
     fn check_bounds(
         &self,
         framework: Option<&FrameworkId>,
@@ -335,7 +344,8 @@ impl Master {
 
     pub(crate) fn on_volumes_wiped(&mut self, id: &AgentId, volumes: Vec<VolumeId>) {
         let Some(agent) = self.agents.change(id) else { return };
-        // A restore of the registry may have erased the request for the removal. The volumes are then in `unreserved`.
+        // The master may no longer know that it has ordered the removal, because the registry was restored from a
+        // backup. It then lists the volumes in `unreserved`, so remove them from that list too.
         agent.unreserved.retain(|volume, _| !volumes.contains(volume));
         let wiped: Vec<VolumeId> = volumes.into_iter().filter(|volume| agent.discarded.remove(volume)).collect();
         if wiped.is_empty() {
@@ -360,7 +370,10 @@ fn check_count(id: &AgentId, agent: &Agent, info: &ReservationInfo) -> Result<()
     Err(Refusal::Conflict(message))
 }
 
-/// Checks that no other volume on the agent has the id of a new volume, and that the agent can store data permanently.
+/// Checks that the agent can have the volumes of the reservation `info`.
+///
+/// A volume's id must not belong to another reservation, or to a volume that the agent is still removing. An agent that
+/// runs inside a batch job (a pilot) gets no new volumes, because its files are removed when the job ends.
 fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
     let others = agent.reservations.values().filter(|reserved| reserved.info.id != info.id);
     let taken: BTreeSet<&VolumeId> = others.flat_map(|reserved| reserved.info.volumes.keys()).collect();
@@ -387,8 +400,9 @@ fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
 /// Checks that the agent has enough unreserved resources for the reservation `info`. `before` has the resources that an
 /// existing reservation with the same id already holds.
 fn check_room(id: &AgentId, agent: &Agent, info: &ReservationInfo, before: &Resources) -> Result<(), Refusal> {
-    // `excess` is what tasks use beyond the agent's total, and what the new reservation will not provide either. The
-    // tasks take that excess from the unreserved resources.
+    // Tasks may use resources that are not in the agent's total, for example a reservation that the registry has lost.
+    // Such tasks really occupy unreserved resources, which are therefore not available. `excess` is the amount that
+    // they occupy, without the part that the new reservation will provide for them.
     let excess = agent.used.minus(&agent.total).minus(&info.makes().minus(&agent.total)).as_registered();
     let mut available = agent.total.unreserved().minus(&excess);
     available.add(before);

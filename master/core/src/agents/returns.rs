@@ -1,8 +1,10 @@
 //! Decides how long a new leader waits for the agents in the registry to register again.
 //!
-//! While most agents are missing, the leader itself may be at fault, so it waits for the long `reregistration_timeout`.
-//! Once half of the agents have registered, the remaining agents only get the usual timeout for an agent that stops
-//! answering, because they may have failed together with the previous leader.
+//! While most agents are missing, the leader itself may be at fault. So the leader waits for the long
+//! `reregistration_timeout`.
+//!
+//! Once half of the agents have registered, agents can evidently reach the leader. The remaining agents may have failed
+//! together with the previous leader. So they only get about as much time as any agent that stops answering pings.
 
 use crate::{Master, effect::AgentState, state::timers::Timer};
 use proto_types::AgentId;

@@ -84,8 +84,9 @@ impl Master {
         let mut found = Vec::new();
         for volume in agent.unreserved.keys() {
             let mut owners: Vec<_> = gone.iter().filter(|(_, former)| former.unreserved.contains_key(volume)).collect();
-            // Volume ids are only unique on one agent, so several gone agents may match. Compare hostnames only in that
-            // case, because a machine may return with another hostname.
+            // Two agents can have volumes with the same id, so several gone agents may match. The hostname then
+            // decides. If only one agent matches, ignore the hostname, because a machine may return with a new
+            // hostname.
             if owners.len() > 1 {
                 owners.retain(|(_, former)| former.info.hostname == agent.info.hostname);
             }
@@ -149,7 +150,8 @@ impl Master {
         Some(written)
     }
 
-    /// Checks that the new reservation may take over the existing data of each unreserved volume that it names.
+    /// Checks that the caller may reserve the volumes in `info` that already have data on the agent, but no
+    /// reservation. The new reservation would give the caller access to that data.
     pub(super) fn check_unreserved_volumes(
         &self,
         framework: Option<&FrameworkId>,
@@ -178,8 +180,9 @@ impl Master {
                     format!("the agent has a volume {id} with data of the framework {keeper}; use another id");
                 return Err(Refusal::Invalid { field: format!("reservation.volumes[{index}].id"), message });
             }
-            // If a volume that is in use got a different reservation, the volume would look free, and a
-            // second task could get it.
+            // A running task holds the volume under the old reservation and role. Under another reservation or role,
+            // the master would take the volume for a different resource, which is free. A second task could then get
+            // it.
             let is_same = volume.reservation.as_ref() == Some(&info.id) && volume.role.as_ref() == Some(&info.role);
             if !is_same && agent.uses_volume(id) {
                 let message = format!("a task uses volume {id} with another reservation or role; stop it first");
@@ -189,7 +192,8 @@ impl Master {
         Ok(())
     }
 
-    /// If an unreserved volume belongs to a named framework that is not `other`, this returns that framework's name.
+    /// Returns the name of the named framework that the volume belongs to, if that framework is not the caller `other`.
+    /// Returns `None` if the caller is an operator, for whom `other` is `None`.
     fn named_keeper(&self, volume: &VolumeInfo, other: Option<&FrameworkId>) -> Option<&str> {
         let other = other?;
         let id = volume.framework.as_ref().filter(|id| *id != other)?;
@@ -197,8 +201,10 @@ impl Master {
         Some(&keeper.info.name)
     }
 
-    /// Cancels all removals of volumes that agents have not confirmed. After the registry is restored from a backup,
-    /// the master must not repeat old removals, because newer volumes may have the same ids by now.
+    /// Cancels each removal of a volume that the volume's agent has not confirmed yet.
+    ///
+    /// A registry that was restored from a backup may list removals that were carried out long ago. A newer volume may
+    /// have the same id by now, and a repeated removal would destroy its data.
     pub(crate) fn cancel_volume_removals(&mut self) {
         let pending = self.agents.iter().filter(|(_, agent)| !agent.discarded.is_empty());
         for id in pending.map(|(id, _)| id.clone()).collect::<Vec<_>>() {

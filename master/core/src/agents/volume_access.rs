@@ -1,8 +1,10 @@
 //! Decides which reservations and volumes a user's framework may change and use.
 //!
-//! Such a framework may change only the reservations of its user. It may use all reservations of its role, unless a
-//! service also has that role. The apps of all teams share a service's role, and a user can have the role without being
-//! allowed to deploy any of those apps.
+//! A user's framework may change only the reservations of its user. It must not use a reservation that may belong to a
+//! service such as marathon-lite, even if the framework has the reservation's role. The reason is that the apps of all
+//! teams share the service's role. A user may have that role without being allowed to deploy any of those apps.
+//!
+//! The module `reservation_owners` has further rules on which tasks may use a reservation.
 
 use crate::{Master, agents::Reserved};
 use proto_types::{AgentId, FrameworkId, Principal, Resources, Role, VolumeId, VolumeInfo, scheduling::Refusal};
@@ -28,8 +30,9 @@ impl Master {
     /// Whether the caller is a user's framework and the reservation may belong to a service. If so, the framework must
     /// not use or change the reservation.
     ///
-    /// An app's reservation does not name its service if an operator made it, or if it is older than the cluster's
-    /// credentials. So such a reservation counts as a service's whenever a service has the reservation's role.
+    /// The record of an app's reservation does not always name the app's service. An operator may have made the
+    /// reservation, or it may date from before the cluster required credentials. The master assumes that such a
+    /// reservation belongs to a service if any service has the reservation's role.
     pub(super) fn is_closed_reservation(&self, framework: Option<&FrameworkId>, reserved: &Reserved) -> bool {
         let is_recorded = reserved.is_schedulers() && reserved.by.is_verified();
         self.user_of_framework(framework).is_some_and(|user| {
@@ -38,7 +41,8 @@ impl Master {
         })
     }
 
-    /// Whether the framework belongs to a user, and `owner` is a different verified principal.
+    /// Whether a user's framework is asking for something that belongs to someone else, namely `owner`. An `owner`
+    /// without a credential does not count as someone else.
     pub(super) fn is_another_users(&self, framework: Option<&FrameworkId>, owner: &Principal) -> bool {
         owner.is_verified() && self.user_of_framework(framework).is_some_and(|user| user != owner)
     }
@@ -69,8 +73,10 @@ impl Master {
         Err(Refusal::Invalid { field: field.to_owned(), message })
     }
 
-    /// Returns true if the caller is a user's framework and the volume may belong to an app. The framework may then not
-    /// reserve the volume. A volume with no recorded role also counts as possibly belonging to an app.
+    /// Whether the caller is a user's framework and the volume may belong to an app. If so, the framework must not
+    /// reserve the volume.
+    ///
+    /// A volume may belong to an app if its record names an app, or if its record has no role.
     pub(super) fn is_closed_unreserved_volume(&self, framework: Option<&FrameworkId>, volume: &VolumeInfo) -> bool {
         self.user_of_framework(framework).is_some() && (volume.app.is_some() || volume.role.is_none())
     }

@@ -1,6 +1,8 @@
-//! Tracks how many resources each account of a job policy holds. A batch job counts towards the account that the job
-//! names. Any other task counts towards its owner's default account. Only the master sees both kinds of tasks, so the
-//! master checks every launch against the accounts' limits.
+//! Tracks how many resources each account of a job policy holds.
+//!
+//! A job policy is the operator's rules for one batch framework. An account is a group of users who share limits. A
+//! batch job counts towards the account that the job names. Any other task counts towards its owner's default account.
+//! Only the master sees both kinds of tasks, so the master checks every launch against the accounts' limits.
 
 use super::Booking;
 use access::budget::{Budget, Budgets};
@@ -13,10 +15,12 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Whether a user's task is a batch job or other work. This decides which account the task counts towards.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Work {
-    /// A batch job counts only in the policy of the framework that runs the job. That framework has already checked
-    /// that the user may use the account.
+    /// A batch job. It counts towards `account`, but only in the policy of the batch framework that runs the job.
+    ///
+    /// That framework has already checked that the user may use the account.
     Job { framework: FrameworkId, account: Option<String> },
-    /// A task that is not a batch job counts in every job policy.
+    /// A task that is not a batch job. Each batch framework has its own policy, and the task counts towards the user's
+    /// default account in each of those policies.
     Other,
 }
 
@@ -35,7 +39,7 @@ pub(super) struct JobAccounts {
     by_user: Holdings,
     /// The names of the frameworks that are services.
     names: BTreeMap<FrameworkId, String>,
-    /// One entry for each job policy, in the order of the list of policies.
+    /// The sums of the accounts in each job policy. `totals[i]` belongs to `Accounts::policies[i]`.
     totals: Vec<Totals>,
     /// The accounts that have a limit and have released resources since `wake_relieved_users` last ran. The master may
     /// now offer more to the frameworks of the users in such an account.

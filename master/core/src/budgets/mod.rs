@@ -1,9 +1,11 @@
-//! Enforces the job policy for all frameworks. The policy sets each user's budget, the limits of each account, and the
-//! partitions (groups of agents) that are closed to a user.
+//! Enforces the job policy for all frameworks.
 //!
-//! Tasks and executors count towards a budget. Offered and earmarked resources do not count. The master rejects a
-//! launch that would exceed a budget. It also offers a user's own frameworks no more than the budget allows, so those
-//! frameworks simply wait.
+//! The policy sets each user's budget, which is the most that the user may hold at a time. It also sets the limits of
+//! each account, and says which partitions (groups of agents) a user must not use.
+//!
+//! The resources of tasks and executors count towards a budget. Resources that are only offered, or kept for waiting
+//! tasks, do not count. The master rejects a launch that would exceed a budget. It also offers a user's own frameworks
+//! no more than the budget allows. So those frameworks wait for offers instead of having launches rejected.
 
 mod job_accounts;
 pub(crate) mod usage;
@@ -194,7 +196,8 @@ impl Accounts {
             && of_accounts.iter().all(|limit| limit.room(&Quantities::default()).admit(need))
     }
 
-    /// Returns the agent's partition if the job policy closes that partition to the user who owns the framework.
+    /// Returns the name of the agent's partition (group of agents) if the job policy forbids the framework's user to
+    /// use that partition.
     pub(crate) fn closed_partition(&self, framework: &FrameworkId, agent: &Agent) -> Option<&str> {
         let policies =
             Some(&self.policies).filter(|policies| policies.iter().any(|policy| !policy.partitions.is_empty()))?;
@@ -325,8 +328,10 @@ impl Master {
         }
     }
 
-    /// Checks that the job policy allows the task's owner to use the resources `need` on the agent. Returns the user to
-    /// whom the plan must charge `need`.
+    /// Checks that the job policy allows the task's owner to use the resources `need` on the agent.
+    ///
+    /// Returns the user whose budget the task uses, so that the caller can add `need` to that user's planned use.
+    /// Returns `None` if the cluster has no job policy, or if no user owns the task.
     pub(crate) fn check_budget<'a>(
         &'a self,
         plan: &Plan,

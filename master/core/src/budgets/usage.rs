@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-/// The length of a billing period. An hour is a multiple of this length, so no period spans two hours of a report.
+/// The length of a billing period. It divides an hour evenly, so each period lies within one hour of a usage report.
 const PERIOD_MS: u64 = 5 * 60 * 1000;
 
 /// The meter keeps this many ended periods, which is one week.
@@ -21,7 +21,8 @@ const BILLER_TIMEOUT_MS: u64 = 10 * 60 * 1000;
 /// alphabetical order.
 const FIRST_BILLER: &str = "batch";
 
-/// The meter stops adding periods to an answer when the answer has this many sums. Each period has one sum per owner.
+/// Limits the size of an `OtherWork` answer. Each period in the answer has one entry per owner. The meter adds no
+/// further period once the answer has this many entries in total.
 const SUMS_MAX: usize = 5000;
 
 /// The usage of each owner in one billing period. For each of [`RESOURCES`], the usage is the amount held multiplied by
@@ -37,7 +38,7 @@ pub struct OtherWork {
     /// The amount of each of [`RESOURCES`] that each owner holds now, in thousandths.
     pub held: BTreeMap<String, [u64; 3]>,
     pub periods: Vec<Arc<UsagePeriod>>,
-    /// The period that has not ended yet. This is `None` if the ended periods do not all fit into this answer.
+    /// The period that has not ended yet. This is `None` if the answer is too large to include all ended periods.
     pub current: Option<UsagePeriod>,
     /// The end times of the periods in this answer that another framework bills. The caller must skip those periods.
     pub billed_elsewhere: Vec<Wall>,
@@ -60,7 +61,9 @@ pub(crate) struct Meter {
 struct Reading {
     held: Quantities,
     since: Wall,
-    /// The usage in the current period up to the time `since`, in thousandths of a resource multiplied by milliseconds.
+    /// The usage of each of [`RESOURCES`] from the start of the current period until `since`.
+    ///
+    /// Usage is the amount in thousandths, multiplied by milliseconds. For example, 2 CPUs for 1 second are 2,000,000.
     used: [u128; 3],
 }
 
@@ -108,7 +111,7 @@ impl Meter {
         self.end = Wall(start.0 + PERIOD_MS);
     }
 
-    /// Ends the current period now, and starts a short period for the time that was left.
+    /// Ends the current period now. A shorter period follows, which ends when the current period would have ended.
     fn end_period_early(&mut self, now: Wall) {
         self.end_period(now);
         // A period is identified by its end time, so two periods must not end at the same time.
@@ -117,7 +120,8 @@ impl Meter {
         }
     }
 
-    /// Stores the usage until `end` as a period, and measures again from `start`.
+    /// Closes the current period at the time `end`, and stores its usage in `ended`. The next period's usage counts
+    /// from the time `start`.
     fn restart(&mut self, end: Wall, start: Wall) {
         let period = self.period_until(end);
         if !period.used.is_empty() {
@@ -154,7 +158,10 @@ impl Meter {
         }
     }
 
-    /// Reads the usage for a framework that wants to bill it. Each period is assigned to only one framework.
+    /// Reads the usage for a batch framework that wants to bill it.
+    ///
+    /// Several frameworks may ask, but no usage may be billed twice. So the meter assigns each period to one framework.
+    /// The answer lists the periods that this framework must skip in `billed_elsewhere`.
     pub(crate) fn bill(&mut self, framework: &str, ends_period: bool, after: Wall, now: Wall) -> OtherWork {
         self.billers.retain(|_, asked| now.0 < asked.0 + BILLER_TIMEOUT_MS);
         self.billers.insert(framework.to_owned(), now);

@@ -1,8 +1,9 @@
-//! Estimates where tasks could move, looking only at their resources. The largest tasks go first, and the agents are
-//! tried in rotation.
+//! Estimates where tasks could move, looking only at their resources. The largest tasks go first, and the agents take
+//! turns.
 //!
-//! All tasks with the same needs (a shape) share one search, which stops trying an agent once the agent is too full. So
-//! the cost grows with the number of tasks. Only a shape that fits nowhere makes a search visit all agents.
+//! Tasks with the same role and the same amounts of resources have the same shape. The tasks of one shape share one
+//! search, which does not try an agent again once that agent is too full. So the cost grows with the number of tasks,
+//! and not with the number of tasks times the number of agents. A search only visits all agents if a task fits nowhere.
 
 use super::{Move, NoRoom, SimulatedCluster};
 use crate::effect::TaskView;
@@ -88,7 +89,7 @@ impl<'a> Shape<'a> {
         portion
     }
 
-    /// Returns the first resource of which the shape needs more than `most` has.
+    /// Returns the first resource for which a task of this shape needs more than the amount in `most`.
     fn lacking(&self, most: &Quantities) -> Option<&(ResourceName, Scalar)> {
         self.needs.iter().find(|(name, needed)| most.get(name) < *needed)
     }
@@ -152,8 +153,10 @@ impl Search<'_> {
     }
 }
 
-/// Lists the free resources that a role may use. Reservations with volumes are left out, because they belong to the
-/// volume's owner.
+/// Lists the free resources that a role may use.
+///
+/// This leaves out reservations with volumes, because they belong to the volume's owner. In the simulated cluster, only
+/// those reservations still have an id.
 fn usable<'a>(free: &'a Resources, role: &'a Role) -> impl Iterator<Item = &'a Resource> {
     let is_pooled =
         |resource: &Resource| resource.kind.reservation.as_ref().is_none_or(|reservation| reservation.id.is_none());
@@ -177,7 +180,8 @@ fn size(value: &Value) -> Scalar {
     }
 }
 
-/// Cuts `value` down to at most the [`size`] `most`. Ranges and sets keep their first items.
+/// Returns a part of `value` whose [`size`] is at most `most`. For ranges and sets, the part consists of the first
+/// items.
 fn part(value: &Value, most: Scalar) -> Value {
     let mut count = most.milli() / 1000;
     match value {

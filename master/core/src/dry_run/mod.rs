@@ -72,7 +72,8 @@ pub enum NoRoom {
 /// Computes where the tasks on `agents` would move if those agents were removed. Tasks that fit nowhere come first in
 /// the result.
 ///
-/// `proposals` may include a task on another agent, if that task must restart together with a task that moves.
+/// `proposals` may also include a task that does not run on one of `agents`. A framework proposes such a task if it
+/// would have to restart the task together with a task that moves.
 #[must_use]
 pub fn without(cluster: Cluster<'_>, agents: &BTreeSet<AgentId>, proposals: Vec<(TaskKey, Proposal)>) -> Vec<Move> {
     let mut simulated = SimulatedCluster::new(cluster, agents);

@@ -17,7 +17,8 @@ use std::{
     sync::Arc,
 };
 
-/// The free resources and the roles of a cluster from which some agents and their tasks are gone.
+/// A copy of the cluster's free resources and roles, as they would be without some agents and the tasks on those
+/// agents.
 #[derive(Debug)]
 pub struct SimulatedCluster {
     free: BTreeMap<AgentId, Resources>,
@@ -101,8 +102,10 @@ fn total_of(agent: &AgentView) -> Resources {
     ReservationInfo::apply(&agent.info.resources, agent.reservations.iter().map(|reservation| &**reservation))
 }
 
-/// Returns the agent's resources that no task uses. The result has a reservation's id only if the reservation has
-/// volumes, because only such a reservation belongs to particular tasks.
+/// Returns the agent's resources that no task uses.
+///
+/// This removes the id from each reservation without volumes, so that any task of the role can take those resources. A
+/// reservation with volumes keeps its id, because it belongs to the tasks that use the volumes.
 fn free_of(agent: &AgentView) -> Resources {
     let with_volumes = agent.reservations.iter().filter(|reservation| !reservation.volumes.is_empty());
     let with_volumes: BTreeSet<_> = with_volumes.map(|reservation| &reservation.id).collect();

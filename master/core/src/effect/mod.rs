@@ -138,7 +138,7 @@ pub struct AgentView {
     pub duty: AdminState,
     /// The faults of the agent's machine, the worst first. The list is empty unless the agent is connected.
     pub conditions: Vec<proto_types::AgentCondition>,
-    /// When a machine fault (condition) that prevents tasks on the agent last began or ended.
+    /// The last time at which one of `conditions` began or ended. Conditions that are only warnings do not count.
     pub conditions_since: Wall,
     /// When the master noticed that the agent has stopped answering pings, although the agent's link is still open.
     pub silent_since: Option<Wall>,
@@ -157,7 +157,8 @@ pub struct AgentView {
     pub capabilities: proto_types::capabilities::Capabilities,
 }
 
-/// The resources that services use on an agent. A waiting task cannot expect these resources to become free.
+/// The resources on an agent that belong to tasks which are not expected to end, such as the instances of apps. A
+/// waiting task cannot expect these resources to become free.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServiceUse {
     /// The resources of the tasks that set `keep_place`. When such a task ends, the master saves its
@@ -165,14 +166,17 @@ pub struct ServiceUse {
     pub all: Quantities,
     /// The part of `all` that belongs to apps that run on every agent.
     pub on_every_agent: Quantities,
-    /// The resources of long-running tasks that are not services. These tasks have no time limit, and have run for
-    /// longer than [`crate::Config::keep_room_for`].
+    /// The resources of other tasks that are unlikely to end soon. Such a task has no time limit, and has already run
+    /// for longer than [`crate::Config::keep_room_for`].
     pub old: Quantities,
 }
 
 impl AgentView {
     /// Whether the agent may run tasks that this leader does not know. This is true until the agent registers with this
-    /// leader. The registration also brings the agent's capabilities, so an agent without any has not registered yet.
+    /// leader, or is marked as gone.
+    ///
+    /// The leader learns an agent's capabilities from the registration. So an agent with an empty set of capabilities
+    /// has not registered yet.
     #[must_use]
     pub fn may_hold_unknown_tasks(&self) -> bool {
         self.state != AgentState::Gone && self.capabilities.iter().next().is_none()
@@ -225,8 +229,10 @@ pub struct FrameworkView {
     pub named: Option<NamedView>,
     /// The most recent times at which a new scheduler replaced a connected scheduler, in chronological order.
     pub takeovers: Vec<Wall>,
-    /// Orders the owners who use the same framework name. The owner who has used the name longest has the lowest rank.
-    /// A new leader keeps the order of the ranks, but may use different numbers.
+    /// Decides who comes first if frameworks of several owners have the same name. The owner who has used the name
+    /// longest has the lowest rank.
+    ///
+    /// After a failover, the ranks may be different numbers, but their order stays the same.
     pub name_rank: u64,
 }
 
@@ -262,8 +268,10 @@ pub struct LongWait {
     pub idle: Quantities,
     /// The name of the framework with the oldest task that blocks the demand.
     pub holder: Option<String>,
-    /// Set if the master has stopped saving resources for the demand, because the tasks in its way have run for too
-    /// long. The value is the limit on that time, [`crate::Config::keep_room_for`].
+    /// This is set if the master has stopped keeping resources for the demand, because the tasks that block the demand
+    /// have run for too long.
+    ///
+    /// The value is [`crate::Config::keep_room_for`], which says how long is too long.
     pub given_up_after: Option<std::time::Duration>,
 }
 
@@ -271,17 +279,21 @@ pub struct LongWait {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DemandProgress {
     pub id: String,
-    /// Whether the demand has waited for a while, and the master is not stopping any task to free resources
-    /// for the demand.
+    /// Whether the demand seems stuck. It has waited for a while, and the master is not killing any task to free
+    /// resources for it.
     pub is_stalled: bool,
 }
 
-/// A demand that has waited for a long time for resources that another framework holds. Either the demand belongs to a
-/// service, or a guarantee covers the demand.
+/// A demand that has waited for a long time, because another framework holds the resources that the demand needs.
+///
+/// The master only reports two kinds of demands in this way: the demands of services, and demands that fit within a
+/// role's guarantee.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BlockedDemand {
-    /// The demand's id. This is `None` if the scheduler sets no demands, and `resources` is then the unmet part of the
-    /// guarantee of `role`.
+    /// The demand's id.
+    ///
+    /// This is `None` for a scheduler that sets no demands, but whose role cannot get its whole guarantee. `resources`
+    /// is then the part of the guarantee that `role` cannot get.
     pub id: Option<String>,
     pub role: Role,
     pub resources: Quantities,
@@ -320,8 +332,8 @@ pub struct RoleView {
     pub limit: Limits,
     /// The role's guarantee. The master keeps the unused part of the guarantee free for the role and its subroles.
     pub guarantee: Quantities,
-    /// If the role is reclaimable, the grace period of its tasks when the master kills them to meet another
-    /// role's guarantee.
+    /// This is set if the role is reclaimable, which means that the master may kill the role's tasks to meet another
+    /// role's guarantee. The value is the grace period of those kills.
     pub reclaimable: Option<Duration>,
     /// The reservations of the role and its subroles, whether used or idle.
     pub reserved: Quantities,

@@ -90,8 +90,8 @@ impl Master {
     /// Publishes the frameworks, agents and roles that have changed.
     pub(crate) fn publish_records(&mut self) {
         for id in self.frameworks.touched.take() {
-            // The master may have archived the framework after marking it as changed. Archiving has then already
-            // published the framework's last view.
+            // The framework may be missing, because `archive_framework` has moved it to the history since it was marked
+            // as changed. That function has already published the framework's last view.
             let Some(framework) = self.frameworks.get(&id) else { continue };
             let view = framework.view(self.config.store_budget);
             self.out.push(framework.written, Body::Changed(Change::Framework(id, Arc::new(view))));

@@ -7,16 +7,18 @@ use std::{
     sync::Arc,
 };
 
-/// The details about an agent's volumes that the agent's reservations and resources do not show.
+/// Further facts about an agent's volumes. [`AgentView::volumes`] combines them with the agent's reservations and used
+/// resources.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct VolumeDetails {
     pub unreserved: Vec<Arc<VolumeInfo>>,
     pub removing: Vec<VolumeId>,
     /// The description of each volume, taken from the last task that used the volume.
     pub last_uses: BTreeMap<VolumeId, Arc<VolumeInfo>>,
-    /// The volumes that a task borrows: it mounts them, but they belong to another task of its group.
+    /// The borrowed volumes. A task borrows a volume if it mounts a volume that belongs to another task of its task
+    /// group.
     pub borrowed: Vec<VolumeId>,
-    /// The owner of each reservation.
+    /// The principal that owns each of the agent's reservations.
     pub reserved_by: BTreeMap<ReservationId, Principal>,
 }
 

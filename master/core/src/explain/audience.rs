@@ -11,8 +11,8 @@ pub enum Audience {
     Viewer,
     /// A caller without the permission `view`, who sees only their own frameworks.
     Owner(Principal),
-    /// A user without the permission `view`, on whose behalf this framework asks for the explanation. The user sees
-    /// only this framework.
+    /// A user without the permission `view`. The framework with this id asks for the explanation on the user's behalf,
+    /// and is the only framework that the user sees.
     UserOf(FrameworkId),
 }
 
@@ -47,8 +47,8 @@ impl Master {
         let mut hidden = 0;
         let mut seen = BTreeSet::new();
         for (id, role) in frameworks {
-            // Only callers with the permission `view` see roles, because a framework that serves many users also has
-            // other users' roles.
+            // Hide the roles from callers without the permission `view`. A framework that works for many users also has
+            // the roles of other users, and the caller must not learn those.
             let role = (*audience == Audience::Viewer).then_some(role);
             if !seen.insert((id, role)) {
                 continue;

@@ -27,8 +27,9 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// An explanation lists at most this many demands divided by the number of agents. Explaining one demand may examine
-/// every agent, so this limits the work in a large cluster.
+/// Limits the work for one explanation, measured as the number of demands times the number of agents.
+///
+/// Explaining one demand may examine every agent. So with 10,000 agents, an explanation lists at most 20 demands.
 const STEPS_MAX: usize = 200_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,10 +48,11 @@ pub struct DemandExplanation {
     /// be free. The text is empty if nothing blocks the demand.
     pub room: String,
     pub is_held_by_others: bool,
-    /// Whether a rule forbids the demand's tasks to use resources that are free.
+    /// Whether enough resources are free on some agent, but the demand's tasks may not use them. The resources may be
+    /// kept for other frameworks' tasks, guaranteed to other roles, or on a reserved agent.
     pub is_withheld: bool,
-    /// The latest time at which the master will have saved enough resources for the demand. This is `None` unless the
-    /// master can promise such a time.
+    /// The master will have collected enough resources for the demand by this time at the latest. This is `None` if the
+    /// master cannot promise a time.
     pub latest_start: Option<Wall>,
 }
 
@@ -153,8 +155,11 @@ impl Master {
         self.describe_findings(wanted, findings, audience)
     }
 
-    /// Builds the sentence that says that the master may kill other tasks for the wanted tasks. Returns `None` unless a
-    /// guarantee covers the wanted tasks, and one of the `holders` is in a reclaimable role.
+    /// Returns a sentence that tells the user that the master may kill other tasks to free resources for the wanted
+    /// tasks.
+    ///
+    /// The master may only do that if the wanted tasks fit within a guarantee, and one of the `holders` has a
+    /// reclaimable role. Otherwise, this returns `None`.
     fn explain_reclaim(&self, wanted: Wanted<'_>, holders: &[(&FrameworkId, &Role)]) -> Option<String> {
         let need = wanted.demand.resources.times(wanted.demand.count);
         let after = |role: &Role| self.roles.get(role).map(|node| node.allocated.plus(&need)).unwrap_or_default();
@@ -229,8 +234,8 @@ impl Master {
         })
     }
 
-    /// Says for which frameworks these earmarks have saved resources. Returns `None` if the earmarks have
-    /// saved nothing.
+    /// Says how many resources these earmarks have collected, and for which frameworks. An earmark collects resources
+    /// for a waiting task. Returns `None` if the earmarks have collected nothing.
     pub(super) fn explain_kept<'a>(
         &self,
         earmarks: impl Iterator<Item = &'a Earmark>,

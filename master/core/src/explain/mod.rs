@@ -32,7 +32,7 @@ use std::{
     time::Duration,
 };
 
-/// The number of agents for each reason why a framework gets no offer of an agent.
+/// Counts the agents by the reason why the master does not offer them to a framework.
 #[derive(Debug, Default)]
 struct AgentCounts<'a> {
     agents: u32,
@@ -53,7 +53,8 @@ struct AgentCounts<'a> {
     offerable: u32,
     /// The agents that another framework has reserved.
     reserved: Vec<&'a Agent>,
-    /// The number of agents in each partition that the job policy closes to the framework's user.
+    /// For each partition that the job policy forbids the framework's user to use, the number of agents in that
+    /// partition.
     closed: BTreeMap<&'a str, u32>,
 }
 
@@ -354,7 +355,8 @@ fn count_of(agents: u32) -> String {
     wording::count(agents.into(), "agent")
 }
 
-/// Formats `amounts` for each kind of resource that `asked` has. Amounts of zero are shown too.
+/// Formats `amounts`, but only the kinds of resources that appear in `asked`. An amount of zero is shown too, as in
+/// `cpus:2;gpus:0`.
 fn format_asked(asked: &Quantities, amounts: &Quantities) -> String {
     let amount = |(name, _): &(ResourceName, Scalar)| format!("{name}:{}", amounts.get(name));
     asked.iter().map(amount).collect::<Vec<_>>().join(";")

@@ -10,8 +10,8 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// An explanation shows a rejection for this long. An older rejection no longer explains why a framework
-/// launches nothing.
+/// How long an explanation mentions a framework's last rejected launch or reservation. An older rejection is unlikely
+/// to be the reason why the framework launches nothing now.
 const REJECTION_SHOWN_FOR: Duration = Duration::from_secs(600);
 
 impl Master {

@@ -68,8 +68,8 @@ impl Master {
         Ok(explanation(reasons))
     }
 
-    /// Says whether the framework may use the resources that are free now. Returns `None` if no agent has
-    /// enough free resources.
+    /// Says on how many agents `need` is free now. If the framework may not use those resources, this also says why.
+    /// Returns `None` if no agent has enough free resources.
     fn explain_free(&self, id: &FrameworkId, role: &Role, need: &Need<'_>) -> Option<ReasonLine> {
         let wanted = need.resources;
         let room = self.as_cluster().room(role);

@@ -15,8 +15,10 @@ use proto_types::{AgentId, FrameworkId, Resources, Role, demand::Demand, resourc
 /// To estimate a start time, the master examines the tasks of at most this many agents.
 const TIMED_AGENTS_MAX: usize = 256;
 
-/// The tasks that need resources. In this module, resources also count as free if they are on offer, or if they are
-/// earmarked for the framework of these tasks.
+/// The wanted tasks, which are the tasks whose waiting this module explains.
+///
+/// This module counts two further kinds of resources as free: resources that are on offer, and resources that the
+/// master keeps for the framework of the wanted tasks.
 #[derive(Clone, Copy)]
 pub(super) struct Wanted<'a> {
     pub(super) master: &'a Master,
@@ -31,11 +33,11 @@ pub(super) struct Shortage<'a> {
     pub(super) missing: u32,
     /// The agents on which more of the wanted tasks would fit if running tasks ended.
     pub(super) busy: Vec<(&'a AgentId, &'a Agent)>,
-    /// The agents whose unused resources the master saves for other frameworks. `reserved` lists the agents that
-    /// another framework has reserved. `guaranteed` counts the agents that keep resources free for other roles'
-    /// guarantees.
+    /// The agents on which the master keeps unused resources for the waiting tasks of other frameworks.
     kept: Vec<&'a AgentId>,
+    /// The agents that another framework has reserved.
     reserved: Vec<&'a Agent>,
+    /// The number of agents on which fewer wanted tasks fit because of other roles' guarantees.
     guaranteed: u32,
 }
 
@@ -55,8 +57,8 @@ impl<'a> Wanted<'a> {
         suits(self.master.as_cluster(), self.framework, self.role, self.demand, id, agent)
     }
 
-    /// Computes what the wanted tasks lack. Returns `None` if `tasks` tasks fit on the first `agents_max`
-    /// suitable agents.
+    /// Finds out why `tasks` of the wanted tasks do not all fit. Returns `None` if they do fit. The search only
+    /// examines the first `agents_max` suitable agents.
     pub(super) fn shortage(self, tasks: u32, agents_max: usize) -> Option<Shortage<'a>> {
         let busy = Vec::new();
         let kept = Vec::new();
@@ -79,8 +81,10 @@ impl<'a> Wanted<'a> {
         agent.keepable(resources, self.role).quantities()
     }
 
-    /// Computes how much of `room` must stay free on this agent for other roles' guarantees. The agent must cover the
-    /// guarantees that the planner has assigned to it, and whatever the other agents cannot cover.
+    /// Computes how much of the resources `room` must stay free on this agent for the guarantees of other roles.
+    ///
+    /// The result is the larger of two amounts. The first is the part of the guarantees that the planner has assigned
+    /// to this agent. The second is the part that the free resources of all other agents cannot cover.
     fn guaranteed_on(self, agent: &Agent, room: &Resources) -> Quantities {
         let Master { roles, agents, .. } = self.master;
         if !roles.has_guarantees() {
@@ -93,7 +97,8 @@ impl<'a> Wanted<'a> {
             None => agent.unused.minus(&agent.without_guarantees(agent.unused.clone(), self.role)).quantities(),
         };
         let needed = placed.plus(&roles.withheld_from(self.role).minus(&elsewhere).minus(&placed));
-        // The result is limited to the unreserved part of `room`, because guarantees never take reserved resources.
+        // This computes the minimum of `needed` and the unreserved part of `room`. Guarantees never take reserved
+        // resources.
         needed.minus(&needed.minus(&room.unreserved().quantities()))
     }
 
@@ -167,8 +172,11 @@ impl<'a> Shortage<'a> {
         kept.map(|line| line.message).into_iter().chain(guaranteed).chain(reserved).collect()
     }
 
-    /// Returns the latest time at which all wanted tasks will fit, unless other work takes the resources first. Returns
-    /// `None` if the time limits of the running tasks do not determine such a time.
+    /// Returns the time by which enough running tasks will have ended for all wanted tasks to fit. This assumes that no
+    /// other work takes the freed resources.
+    ///
+    /// The time follows from the time limits of the running tasks. Returns `None` if too few of those tasks have a time
+    /// limit.
     pub(super) fn end(&self) -> Option<Wall> {
         let agents = self.busy.iter().take(TIMED_AGENTS_MAX);
         let mut gains: Vec<_> = agents.flat_map(|(id, agent)| self.wanted.gains(id, agent)).collect();

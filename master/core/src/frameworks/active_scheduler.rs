@@ -1,5 +1,7 @@
-//! Decides which scheduler of a framework is the active one. If two schedulers have the same incarnation number, the
-//! scheduler that first subscribed later wins.
+//! Decides which scheduler of a framework is the active one.
+//!
+//! The scheduler with the higher incarnation number wins. If the numbers are equal, the newer scheduler wins. A
+//! scheduler's age counts from its first subscription, so a scheduler does not become newer by reconnecting.
 
 use crate::state::ids::number_of;
 use proto_types::{
@@ -14,13 +16,15 @@ type SessionOrder = (Epoch, u64);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ActiveScheduler {
     scheduler: Option<SchedulerId>,
-    /// The scheduler's first session in this term. The framework's later sessions belong to the same scheduler.
+    /// The first session that this leader has opened for the scheduler. Every later session of the framework was opened
+    /// for the same scheduler, when it reconnected.
     first: SessionOrder,
-    /// The session of an earlier term that the scheduler asked to resume.
+    /// The session that the scheduler had with an earlier leader, if the scheduler asked this leader to resume one.
     resumed: Option<SessionOrder>,
 }
 
-/// How a subscribing scheduler relates to the framework's active scheduler, when both have the same incarnation number.
+/// Says whether a subscribing scheduler is the framework's active scheduler, a newer scheduler or an older one. This
+/// only applies if both have the same incarnation number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Subscriber {
     Active,
@@ -47,7 +51,8 @@ impl ActiveScheduler {
         if !other && (session >= self.first || self.resumed == Some(session)) {
             return Subscriber::Active;
         }
-        // If both schedulers had sessions in earlier terms, the one with the later session is the later scheduler.
+        // The subscriber wants to resume `session`, but is not the active scheduler. It only counts as newer if both
+        // schedulers come from sessions with earlier leaders, and the subscriber's session is the later one.
         let is_later = session.0 < self.first.0 && self.resumed.is_some_and(|resumed| session > resumed);
         if is_later { Subscriber::Later } else { Subscriber::Earlier }
     }

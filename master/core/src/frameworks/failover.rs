@@ -5,8 +5,10 @@ use crate::{Master, state::timers::Timer};
 use proto_types::{FrameworkId, registry::Fact, time::Wall};
 use std::time::Duration;
 
-/// How often the master stores the remaining failover timeout of a framework without a scheduler. So a change of leader
-/// extends the timeout by at most this much.
+/// While a framework has no scheduler, the master stores the remaining failover timeout at this interval.
+///
+/// A new leader continues from the last stored value. So a change of leader extends the timeout by at most one
+/// interval.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Master {

@@ -54,13 +54,13 @@ pub(crate) struct Frameworks {
     /// Whether the master should ask for a snapshot, to clear a removed framework's stored state from the log.
     pub(crate) has_removed_state: bool,
     sessions: Map<SessionId, FrameworkId>,
-    /// The sessions of schedulers that another scheduler replaced while they were connected. The master refuses calls
-    /// in these sessions as superseded.
+    /// The sessions of schedulers that were still connected when another scheduler replaced them. The master answers a
+    /// call in such a session with the refusal `Superseded`.
     superseded: Superseded,
     name_ranks: name_ranks::NameRanks,
     /// The frameworks that may take more offers now than in the last allocation round.
     pub(crate) dirty: BTreeSet<FrameworkId>,
-    /// The frameworks that have, or once had, a demand that reserves agents for a period.
+    /// The frameworks whose `Framework::periods` has entries, or once had entries.
     pub(crate) with_periods: BTreeSet<FrameworkId>,
     pub(crate) touched: Touched<FrameworkId>,
     pub(crate) touched_tasks: Touched<TaskKey>,
@@ -71,7 +71,8 @@ pub(crate) struct Framework {
     pub(crate) info: Arc<FrameworkInfo>,
     pub(crate) incarnation: u64,
     pub(crate) principal: Principal,
-    /// The user who owned the framework before an operator took it over. This user may take the framework back.
+    /// The user who owned the framework before an operator became its owner by subscribing to it. This user may take
+    /// the framework back.
     pub(crate) first_owner: Option<Principal>,
     /// The users who have agreed, during this term, to become the framework's new owner.
     accepted_by: BTreeSet<Principal>,
@@ -81,7 +82,8 @@ pub(crate) struct Framework {
     /// The last log entry about the framework. Events for the framework's scheduler wait until that entry is stored.
     pub(crate) written: Option<LogIndex>,
     pub(crate) session: Option<Session>,
-    /// This is `None` until a scheduler subscribes in this term.
+    /// Identifies the scheduler that is in charge of the framework. This is `None` until a scheduler subscribes with
+    /// this leader.
     pub(crate) active_scheduler: Option<ActiveScheduler>,
     /// This is only set for a named framework, which schedulers find by its lasting name instead of by its id.
     pub(crate) named: Option<Box<Named>>,
@@ -95,14 +97,18 @@ pub(crate) struct Framework {
     /// Whether the framework has made a reservation, as far as this leader knows.
     pub(crate) has_reserved: bool,
     pub(crate) last_rejection: Option<RejectedRequest>,
-    /// Whether the framework has reconciled all its tasks in this term. If so, the master sends it an update for each
-    /// further task that an agent reports later.
+    /// Whether the framework has asked this leader for the states of all its tasks.
+    ///
+    /// The answer lacked the tasks on agents that had not registered yet. So when an agent later reports such a task,
+    /// the master sends the framework an update for that task.
     pub(crate) has_reconciled_all: bool,
     pub(crate) expiry: ExpiryBackoff,
-    /// The framework's demands that reserve whole agents for a period.
+    /// The framework's demands that have a `Demand::period`. Such a demand reserves whole agents for the framework
+    /// during that period.
     pub(crate) periods: Vec<Demand>,
     pub(crate) waits: Arc<Waits>,
-    /// The number of consecutive acceptances in which every task was rejected.
+    /// How many acceptances in a row have had all their tasks rejected. An acceptance is the part of an Accept call
+    /// that concerns one agent.
     pub(crate) rejections: u32,
     pub(crate) wants: Wants,
     pub(crate) drain_policy: DrainPolicy,
@@ -119,7 +125,7 @@ pub(crate) struct Framework {
     /// The agents that have run the framework's tasks or executors in this term. The master tells these agents when it
     /// removes the framework.
     pub(crate) agents: BTreeSet<AgentId>,
-    /// The agents under which [`Frameworks::by_agent`] lists the framework.
+    /// The reverse index of [`Frameworks::by_agent`]: the agents whose entry there contains this framework.
     listed_on: BTreeSet<AgentId>,
     pub(crate) offers: BTreeSet<OfferId>,
     /// The offers of the present round that have not been sent yet.
@@ -142,7 +148,8 @@ pub(crate) struct Framework {
     pub(crate) removed: bool,
     /// The number of tasks that use resources.
     pub(crate) active_tasks: u32,
-    /// The resources of the active tasks that set `keep_place`, by role.
+    /// For each role, the resources of the active tasks that have the option `keep_place`. When such a task ends, the
+    /// master keeps its resources for a replacement.
     pub(crate) services: BTreeMap<Role, Quantities>,
     /// The number of tasks in the state UNREACHABLE.
     pub(crate) lost_tasks: u32,
@@ -169,7 +176,7 @@ pub(crate) struct FailoverTimeout {
 /// calls within seconds.
 const SUPERSEDED_MAX: usize = 1000;
 
-/// The latest sessions of schedulers that were replaced.
+/// Remembers the most recent sessions that ended because another scheduler took over.
 #[derive(Debug, Default)]
 struct Superseded {
     /// For each session, the framework's id and the incarnation number of the replaced scheduler.
@@ -344,8 +351,10 @@ impl Frameworks {
         self.by_id.get_mut(id)
     }
 
-    /// Returns a mutable reference to the framework, and marks the framework as changed. Use this to store the id of
-    /// `agent` in the framework's record, so that [`Frameworks::forget_agent`] can remove that id later.
+    /// Like [`Frameworks::change`], but also notes that the framework's record mentions `agent`.
+    ///
+    /// Use this function whenever you store an agent's id in the record. [`Frameworks::forget_agent`] can then find the
+    /// record and remove the id.
     pub(crate) fn change_on(&mut self, id: &FrameworkId, agent: &AgentId) -> Option<&mut Framework> {
         if self.by_id.get_mut(id)?.listed_on.insert(agent.clone()) {
             self.by_agent.entry(agent.clone()).or_default().insert(id.clone());

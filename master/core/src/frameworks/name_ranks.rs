@@ -1,8 +1,10 @@
 //! Records the order in which owners began to use each framework name. If several owners use one name, DNS gives the
 //! name to the earliest owner.
 //!
-//! The order follows the order of the registry's entries, and a snapshot preserves it. Registration times would give
-//! the wrong order, because an old framework can change its name, and a scheduler can restart with a new framework id.
+//! The ranks follow the order of the entries in the registry, and a snapshot of the registry preserves that order. The
+//! frameworks' registration times cannot replace the ranks, for two reasons. An old framework could switch to a name,
+//! and would then come before the name's first user. And a scheduler that restarts with a new framework id would lose
+//! its position.
 
 use super::{Framework, Frameworks, named::is_same_owner};
 use proto_types::{FrameworkId, Principal};
@@ -42,9 +44,12 @@ impl NameRanks {
         Some((name, rank))
     }
 
-    /// Adds a framework to its owner's claim on the name. `kept` is a rank that the framework already had,
-    /// for example before it got a new owner. Returns the claim's rank, and the frameworks whose rank the
-    /// caller must set to that value.
+    /// Adds a framework to its owner's claim on the name, and creates the claim if necessary.
+    ///
+    /// `kept` is a rank that the framework already had, for example under its previous owner. The claim gets that rank,
+    /// unless the claim's own rank is lower.
+    ///
+    /// Returns the claim's rank and a list of frameworks. The caller must give that rank to each framework in the list.
     fn join(&mut self, id: &FrameworkId, name: &str, owner: &Principal, kept: Option<u64>) -> (u64, Vec<FrameworkId>) {
         self.names.insert(id.clone(), name.to_owned());
         self.last_rank += 1;
@@ -77,8 +82,10 @@ impl Frameworks {
         }
     }
 
-    /// Lists the frameworks that are not removed, sorted by `name_rank`. A new leader that replays the frameworks in
-    /// this order gets ranks in the same order.
+    /// Lists the frameworks that are not removed, sorted by `name_rank`.
+    ///
+    /// A snapshot of the registry lists the frameworks in this order. A new leader assigns ranks as it reads the
+    /// snapshot, so the order of the ranks survives a failover.
     pub(crate) fn by_name_rank(&self) -> Vec<(&FrameworkId, &Framework)> {
         let mut frameworks: Vec<_> = self.iter().filter(|(_, framework)| !framework.removed).collect();
         frameworks.sort_by_key(|(id, framework)| (framework.name_rank, *id));

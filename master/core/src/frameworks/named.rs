@@ -18,8 +18,10 @@ pub(crate) struct Named {
     /// The scheduler that was active most recently. Only this scheduler may reconnect without reading the
     /// stored state again.
     scheduler: Option<SchedulerId>,
-    /// The version of the stored state when `scheduler` became active. This is 0 if a snapshot has replaced the log
-    /// entries from that time.
+    /// The version that the stored state had when `scheduler` became active.
+    ///
+    /// A snapshot of the registry does not record this version. So the field is 0 if the master has recovered from a
+    /// snapshot that was taken after `scheduler` became active.
     first_version: u64,
     /// When `scheduler` last subscribed or made a call.
     heard: Monotonic,
@@ -57,8 +59,11 @@ impl Named {
 
     /// Whether another scheduler has written to the stored state since `self.scheduler` saw version `known`.
     ///
-    /// That happens if a scheduler is replaced, and then its delayed subscription makes it active again. The scheduler
-    /// may be one version behind without another writer, because the answer to its own last write may have been lost.
+    /// For example, scheduler B replaces scheduler A and writes to the state. Then a delayed subscription of A arrives,
+    /// and makes A active again. A has now missed the writes of B.
+    ///
+    /// If `known` is only one version behind, that alone does not prove another writer. The scheduler may have made the
+    /// last write itself, and the answer may have been lost.
     fn has_other_writes_after(&self, known: u64) -> bool {
         known < self.first_version || known < self.state.version().saturating_sub(1)
     }
@@ -158,8 +163,11 @@ impl Master {
         }
     }
 
-    /// Creates a named framework. Fails if a framework of that name has no owner, because it is older than the
-    /// cluster's credentials. That framework may be the caller's own, and a new framework would lack its stored state.
+    /// Creates a named framework.
+    ///
+    /// This fails if a framework with the same name exists and has no owner. Such a framework dates from before the
+    /// cluster required credentials, and may well be the caller's own. A second framework would start without the
+    /// stored state of the first.
     fn create_named(&mut self, principal: &Principal, request: &Subscribe) -> Result<FrameworkId, Refusal> {
         let name = &request.framework.name;
         if let Some(id) = self.named_framework(&Principal::anonymous(), name) {
@@ -198,8 +206,10 @@ impl Master {
         framework.written = Some(self.out.append(&framework.principal, named.fact(id)));
     }
 
-    /// Makes this scheduler the active one. The master stores the change before it tells the new or the replaced
-    /// scheduler, so no later leader lets the replaced scheduler reconnect.
+    /// Makes the subscribing scheduler the active one.
+    ///
+    /// The master stores the takeover in the registry before it tells either scheduler. So every later leader knows of
+    /// the takeover, and does not let the replaced scheduler reconnect.
     pub(super) fn take_over_named(
         &mut self,
         id: &FrameworkId,

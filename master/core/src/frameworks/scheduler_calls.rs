@@ -223,8 +223,10 @@ impl Master {
         }
     }
 
-    /// Removes the framework's filters for `roles`, or for all roles if `roles` is `None`. The allocator ignores the
-    /// removal until the master calls `activate` for the framework.
+    /// Removes the framework's filters for `roles`, or for all roles if `roles` is `None`.
+    ///
+    /// This alone does not cause new offers. The allocator only notices that the filters are gone after a call of
+    /// `activate` for the framework.
     pub(crate) fn clear_filters(&mut self, id: &FrameworkId, roles: Option<&BTreeSet<Role>>) {
         let Some(framework) = self.frameworks.change(id) else { return };
         let (cleared, kept) = std::mem::take(&mut framework.filtered)

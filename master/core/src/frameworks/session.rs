@@ -55,7 +55,8 @@ impl Session {
         numbered
     }
 
-    /// Wraps an event that does not advance the numbering, such as a heartbeat. The event carries the given `number`.
+    /// Builds a `NumberedEvent` with the given `number`, without using up a new number and without buffering the event.
+    /// Heartbeats are sent in this way.
     pub(crate) fn unnumbered(&self, number: u64, event: Event) -> Arc<NumberedEvent> {
         Arc::new(NumberedEvent { number, epoch: self.epoch, event })
     }

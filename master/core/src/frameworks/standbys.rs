@@ -86,8 +86,9 @@ impl Master {
         true
     }
 
-    /// Lets standbys replace active schedulers that have stopped making calls or have not subscribed with this leader.
-    /// Also sends heartbeats to the standbys.
+    /// Replaces each missing active scheduler with a standby, and sends heartbeats to the standbys.
+    ///
+    /// A scheduler is missing if it has stopped making calls, or if it has not subscribed with this leader in time.
     pub(crate) fn review_schedulers(&mut self) {
         if self.frameworks.expected_until.take_if(|until| *until <= self.now.monotonic).is_some() {
             let missing = self.frameworks.iter().filter(|(_, framework)| framework.is_expected);

@@ -14,8 +14,10 @@ pub(crate) struct StoredState {
     entries: Entries,
     /// The number of writes so far.
     version: u64,
-    /// The log entry of the last write to the state in this term. This field is separate from `Framework::written`, so
-    /// that offers and updates do not wait for writes to the state.
+    /// The log entry of the last write to the state under this leader.
+    ///
+    /// Offers and updates wait until the entry in `Framework::written` is stored. They need not wait for writes to the
+    /// state, so these writes have their own field.
     written: Option<LogIndex>,
 }
 
@@ -43,7 +45,8 @@ fn facts(id: &FrameworkId, version: u64, changes: Changes) -> impl Iterator<Item
     changes.into_parts().into_iter().map(move |changes| Fact::StateWritten { framework: id.clone(), version, changes })
 }
 
-/// Returns the owner name under which `StoreUsage` counts the stored state of this principal's frameworks.
+/// Returns the key under which `StoreUsage` adds up the stored state of this principal's frameworks. The key is the
+/// user's name, or an empty string if the principal is not a user.
 pub(crate) fn store_owner(principal: &Principal) -> &str {
     principal.user().unwrap_or_default()
 }
@@ -94,8 +97,10 @@ impl Master {
         Ok(state.written)
     }
 
-    /// Sends the stored state to a scheduler that has just become active. The events wait only for the log entry that
-    /// made this scheduler active, because that entry comes after every write to the state.
+    /// Sends the stored state to a scheduler that has just become active.
+    ///
+    /// The scheduler must only see writes that are stored in the log. It is enough to wait for the log entry that made
+    /// this scheduler active, because all writes come before that entry.
     pub(super) fn send_state(&mut self, id: &FrameworkId, connection: ConnectionId) {
         let Some(Framework { named: Some(named), written, .. }) = self.frameworks.get(id) else { return };
         let written = *written;

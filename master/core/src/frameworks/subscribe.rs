@@ -16,8 +16,9 @@ use proto_types::{
 };
 use std::{cmp::Ordering, collections::BTreeSet, sync::Arc};
 
-/// The master remembers this many takeovers for each framework. This many takeovers in a short time show that two
-/// schedulers keep replacing each other.
+/// How many takeovers the master remembers for each framework. In a takeover, a new scheduler replaces a connected one.
+///
+/// If all remembered takeovers are recent, two schedulers keep replacing each other, and the master reports a problem.
 pub(crate) const TAKEOVERS_KEPT: usize = 4;
 
 /// The effect of a subscription on its framework.
@@ -30,7 +31,8 @@ enum Admission {
 impl Master {
     pub(crate) fn on_subscribe(&mut self, connection: ConnectionId, principal: &Principal, request: &Subscribe) {
         if let Some(later) = self.later_leader(request) {
-            // A scheduler that does not name its cluster may come from another cluster, whose epochs mean nothing here.
+            // Only end the term if the scheduler has named this cluster. Otherwise, its ids may come from another
+            // cluster, whose epochs say nothing about this one.
             if request.cluster.is_some() {
                 self.on_later_epoch(principal, later);
             }
@@ -53,8 +55,8 @@ impl Master {
             Ok(Admission::TakesOver(id)) => {
                 let given = self.frameworks.get(&id).map_or(0, |framework| framework.incarnation);
                 self.note_takeover(&id);
-                // The master stores the takeover before it tells the old scheduler, because the old scheduler stops
-                // when it hears of the takeover.
+                // The old scheduler stops for good when it hears of the takeover. So the master writes to the log
+                // first, and the event that closes the old stream waits until that entry is stored.
                 self.reregister_framework(&id, principal, request);
                 self.frameworks.supersede_session(&id, given);
                 self.close_stream(&id, CloseReason::Superseded, &superseded(request.incarnation, given));
@@ -83,10 +85,11 @@ impl Master {
         framework.takeovers.push(self.now.wall);
     }
 
-    /// If the scheduler's ids come from a leader with a later epoch than this master's, this returns that epoch. In
-    /// that case, either another master has taken over without this master knowing, or this master's registry was
-    /// restored from a backup. This master must then not decide on the subscription, because it may never have heard of
-    /// the framework.
+    /// Returns the epoch in the request's framework id or session id, if that epoch is later than this master's.
+    ///
+    /// A later epoch has two possible causes. Either another master has become the leader, and this master has not
+    /// noticed yet. Or this master's registry was restored from a backup. In both cases, this master may never have
+    /// heard of the framework, so it must not decide on the subscription.
     fn later_leader(&self, request: &Subscribe) -> Option<Epoch> {
         if request.cluster.as_ref().is_some_and(|theirs| *theirs != self.cluster) {
             return None;
@@ -148,8 +151,8 @@ impl Master {
     }
 
     fn register_framework(&mut self, connection: ConnectionId, principal: &Principal, request: &Subscribe) {
-        // The request only has a framework id here if the framework was registered in a registry that has
-        // since been lost.
+        // A new framework normally has no id yet. If the request has an id, the framework was registered earlier, but
+        // the registry with its record was lost. The framework then keeps its id.
         let id = request.framework.id.clone().unwrap_or_else(|| self.ids.framework());
         let info = Arc::new(FrameworkInfo { id: Some(id.clone()), ..request.framework.clone() });
         self.store_framework(id.clone(), info, request.incarnation, principal);

@@ -44,8 +44,8 @@ impl Master {
         for role in &roles {
             self.leave_role(role, id);
         }
-        // The master tells a disconnected agent later, when that agent registers again with a task or
-        // executor of this framework.
+        // Only connected agents get the message now. A disconnected agent gets it when that agent registers again and
+        // reports a task or an executor of this framework.
         for link in agents.iter().filter_map(|agent| self.agents.get(agent)?.link) {
             self.out.send_agent(Some(written), link, ToAgent::ShutdownFramework(id.clone()));
         }
@@ -67,8 +67,9 @@ impl Master {
         };
         let Some(named) = framework.named.take() else { return };
         self.store_usage.change(store_owner(&framework.principal), named.state.bytes(), 0, self.now.wall);
-        // Masters before 0.6 cannot read a log that mentions a named framework. So ask for a snapshot, which clears the
-        // log, once the last named framework is removed.
+        // A master before version 0.6 cannot read a log that mentions a named framework, even a removed one. So when
+        // the last named framework is removed, ask the shell to replace the log with a snapshot. The snapshot does not
+        // mention the name, so an older master can read the log again.
         let was_last = self.frameworks.iter().all(|(_, other)| other.named.is_none());
         self.frameworks.has_removed_state = was_last;
     }

@@ -59,7 +59,8 @@ impl Master {
             if plan.takes_reservations {
                 framework.offered_reservations = framework.offered_reservations.min(OfferedReservations::Own);
             }
-            // An offer that is gone is not the scheduler's mistake, and the next launch usually succeeds.
+            // Remember the first rejection that shows a mistake of the scheduler, for `proffer why`. `OfferGone` is no
+            // mistake, and the next launch usually succeeds. `GangAborted` only follows from another rejection.
             let mut rejected =
                 verdicts.iter().filter_map(|verdict| Some((&verdict.task, verdict.result.as_ref().err()?)));
             let is_mistake = |kind| !matches!(kind, RejectionKind::OfferGone | RejectionKind::GangAborted);
@@ -285,8 +286,8 @@ impl Master {
             let message = format!("agent {} {}. {}", step.agent, condition.kind.title(), condition.reason());
             return Err(reject(RejectionKind::AgentGone, at.to_string(), message));
         }
-        // Only unreserved resources are checked against limits and guarantees, because the master already charged
-        // reserved resources to the role when the reservation was made.
+        // `beyond` is what the task needs in addition to its offers. Only its unreserved part is checked against limits
+        // and guarantees, because a reservation already counts towards its role from the moment it is made.
         let beyond = if step.left.contains(&need) { Resources::default() } else { need.minus(&step.left) };
         let beyond = beyond.unreserved().quantities();
         self.check_beyond_offer(plan, at, step, &beyond)?;
@@ -362,8 +363,10 @@ impl Master {
     }
 }
 
-/// Returns a message if the task needs offered resources that its role may no longer have, because the role has gone
-/// over its limit.
+/// Returns the message for a rejection if the role has gone over its limit since the offer was made, and the task would
+/// use the excess.
+///
+/// The tasks of a step must leave the amount `step.barred` of their offers unused.
 fn over_limit(step: &Step, need: &Resources) -> Option<String> {
     if step.barred.is_empty() {
         return None;

@@ -23,9 +23,12 @@ pub(crate) struct ExpiryBackoff {
     silent_at: Option<Monotonic>,
     /// The scheduler gets no offers until this time.
     until: Option<Monotonic>,
-    /// The agent of the offer whose expiry last increased `unanswered`.
+    /// When an offer expires and `unanswered` increases, this field records the offer's agent.
     last_agent: Option<AgentId>,
-    /// For each agent and role, how many offers in a row have expired although the scheduler answers other offers.
+    /// For each agent and role, how many offers in a row the scheduler has ignored.
+    ///
+    /// An offer counts as ignored if it expires although the scheduler has made an Accept, Decline, Revive or Suppress
+    /// call since the offer was made.
     ignored: BTreeMap<AgentId, BTreeMap<Role, u32>>,
 }
 

@@ -11,8 +11,9 @@ use proto_types::{
 };
 use std::{collections::VecDeque, sync::Arc};
 
-/// If a scheduler's launches are rejected this many times in a row, the master treats the offers as declined. Otherwise
-/// a scheduler that repeats a mistake would be offered the same agent endlessly.
+/// If a scheduler's launches are rejected more than this many times in a row, the master treats the offers as declined.
+///
+/// Otherwise, a scheduler that repeats a mistake would be offered the same agent endlessly.
 const REJECTIONS_MAX: u32 = 16;
 
 impl Master {
@@ -40,15 +41,18 @@ impl Master {
             self.launch(principal, id, &step.agent, &step.role, launch);
         }
         if !step.rejected || repeated {
-            // A scheduler may normally ask to be offered the unused resources again immediately. After repeated
-            // rejections, the filter lasts at least the default time.
+            // The scheduler chooses for how long the master withholds the unused resources from it, and may choose
+            // zero. After repeated rejections, the master withholds them for at least the default time.
             let refuse = if repeated { step.filters.refuse.max(REFUSE_DEFAULT) } else { step.filters.refuse };
             self.refuse(&step.agent, id, &step.role, &step.left, Filters { refuse });
         }
     }
 
-    /// Counts consecutive acceptances in which every task was rejected. Returns true if the count exceeds
-    /// `REJECTIONS_MAX`, so that the master should wait before it offers the agent again.
+    /// Counts how many times in a row the master has rejected all tasks that the framework wanted to launch on an
+    /// agent.
+    ///
+    /// Returns true if the count exceeds `REJECTIONS_MAX`. The master should then wait before it offers the agent to
+    /// the framework again.
     fn count_rejection(&mut self, id: &FrameworkId, all_refused: bool) -> bool {
         let Some(framework) = self.frameworks.change(id) else {
             debug_assert!(false, "the framework has just made the Accept call");

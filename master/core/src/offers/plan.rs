@@ -1,4 +1,5 @@
-//! The plan of an Accept. The master makes the whole plan before it changes any state.
+//! The plan for a scheduler's Accept call, which says which tasks the master will launch and which it rejects. The
+//! master makes the whole plan before it changes any state.
 
 use crate::{budgets::PlannedUse, roles::ancestors};
 use proto_types::{
@@ -20,7 +21,7 @@ pub(crate) type FieldPath<'a> = fmt::Arguments<'a>;
 pub(crate) struct Plan {
     /// The agents on which the master has rejected a task because of a fault of the machine (an agent condition).
     pub(super) unfit_agents: Vec<AgentId>,
-    /// Whether a task was rejected because it would take a reservation that is meant for other work.
+    /// Whether the master has rejected a task because the task would use a reservation that this framework may not use.
     pub(crate) takes_reservations: bool,
     pub(crate) steps: Vec<Step>,
     /// The original positions of the malformed tasks, which were removed from the request. These tasks
@@ -31,8 +32,8 @@ pub(crate) struct Plan {
     pub(crate) offers: BTreeSet<OfferId>,
     /// For each agent, the offered and free resources that no planned task has taken yet.
     pub(crate) pools: BTreeMap<AgentId, Resources>,
-    /// The free resources that the planned tasks take in addition to their offers, by role. Each sum
-    /// includes the subroles.
+    /// Tasks may take free resources of their agent that were not in their offers. This is the sum of those extra
+    /// resources for each role, including the role's subroles.
     pub(crate) beyond: BTreeMap<Role, Quantities>,
     /// The free resources that all planned tasks together take in addition to their offers.
     pub(crate) taken: Quantities,
@@ -41,8 +42,8 @@ pub(crate) struct Plan {
     pub(crate) executors: BTreeMap<(AgentId, ExecutorId), ExecutorInfo>,
 }
 
-/// The part of a plan that handles one acceptance, which is a set of offers of one agent with the launches
-/// that use them.
+/// The part of a plan that handles one acceptance. An acceptance consists of some offers of one agent, and the launches
+/// that use those offers.
 #[derive(Debug)]
 pub(crate) struct Step {
     pub(crate) agent: AgentId,

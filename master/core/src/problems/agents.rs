@@ -16,8 +16,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 /// A restarting agent normally reconnects within this time.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long the detector waits before it reports an agent that has missed a ping. Even a busy agent answers within this
-/// time after the next ping is due.
+/// An agent counts as silent when a ping is due and the previous ping is still unanswered. The detector reports the
+/// agent if the silence lasts this long.
+///
+/// Even a busy agent answers within this time.
 const PING_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Agents find a new leader within this time.
@@ -217,7 +219,10 @@ fn unreachable(case: &AffectedAgent<'_>, agent: &str) -> Problem {
     case.problem(ProblemKind::AgentUnreachable, "is unreachable", reason, remedy)
 }
 
-/// Suggests `proffer agent gone`, unless the agent has persistent volumes. Returns the reason and the remedy.
+/// Returns the reason and the remedy for the problem of an unreachable agent.
+///
+/// The remedy is normally `proffer agent gone`. If the agent has persistent volumes, the remedy lists the volumes
+/// instead, and the reason warns that their data does not move.
 fn with_remedy_for_absence(case: &AffectedAgent<'_>, agent: &str, reason: String) -> (String, String) {
     let gone = format!("proffer agent gone {agent}");
     let Some(at_stake) = volumes_at_stake([case.view]) else { return (reason, gone) };

@@ -25,16 +25,20 @@ const SYNCHRONISE: &str = "sudo timedatectl set-ntp true";
 
 const CONSEQUENCE: &str = "Times in logs and in the history are wrong, and certificates may be refused.";
 
-/// The longest delay that the master blames on the network. If a report arrives later than this after its timestamp,
-/// the sender's clock counts as behind. This only applies to senders that do not measure their own clock.
+/// The longest time that a report can plausibly spend in the network.
+///
+/// If a report's timestamp is older than this on arrival, the sender's clock counts as behind. The master only uses
+/// this rule for a sender that does not report `behind_ms`.
 const DELAY_MAX_MS: u64 = 30_000;
 
-/// Returns how far a sender's clock is at least ahead of the master's clock, in milliseconds. The number is negative if
-/// the sender's clock is behind.
+/// Estimates how far a sender's clock is ahead of the master's clock, in milliseconds. The number is negative if the
+/// sender's clock is behind.
 ///
-/// A network delay makes the sender's clock seem further behind than it is. The sender therefore also measures
-/// `behind_ms` from the master's previous response, where a delay makes the clock seem less behind. This function uses
-/// the smaller of the two measurements.
+/// `sent` is the timestamp of a report, and `received` is the master's time at its arrival. If `sent` is earlier, the
+/// cause may be a clock that is behind, or a delay in the network. So the sender also compares its clock with the time
+/// in the master's previous response, and reports the result as `behind_ms`. A delay makes the first difference larger,
+/// and the second one smaller. This function uses the smaller one, so that a delay does not make a correct clock look
+/// wrong.
 #[must_use]
 pub fn clock_ahead_ms(sent: Wall, received: Wall, behind_ms: Option<u64>) -> i64 {
     let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);

@@ -1,4 +1,5 @@
-//! Problems of the masters themselves: elections, ZooKeeper and the history.
+//! Reports problems of the masters themselves: frequent elections, unavailable ZooKeeper servers, and errors in storing
+//! the cluster's history of events.
 
 use super::after;
 use proto_types::{

@@ -1,4 +1,5 @@
-//! Reports demands and guarantees that wait for resources which other frameworks hold, and demands that wait too long.
+//! Reports demands that wait too long. Also reports a demand or a guarantee that cannot be met because another
+//! framework holds the resources.
 
 use super::schedulers::Schedulers;
 use crate::effect::{BlockedDemand, LongWait};

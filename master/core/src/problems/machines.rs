@@ -28,7 +28,8 @@ pub struct Machines {
 struct Part<'a> {
     host: &'a str,
     role: &'a str,
-    /// If the process is down, this has the subject that names the process in a problem, and the start of the outage.
+    /// This is set if the process is down. The subject names the process in a problem, and the time is when the outage
+    /// began.
     down: Option<(Subject, Wall)>,
 }
 
@@ -97,8 +98,8 @@ fn control_machine_down(address: &str, parts: &[Part<'_>], health: &control_mach
             names(own.iter().map(|part| part.role))
         ),
     };
-    // Add this machine's ZooKeeper server if `general.subjects` lacks it. It may be missing because the masters only
-    // watch the ZooKeeper servers that vote.
+    // The problem should also name this machine's ZooKeeper server. `general.subjects` lacks that server if the server
+    // does not vote, because the masters only watch the voting servers.
     let zookeeper = SocketAddr::new(address.parse().ok()?, control_machines::PORTS[0]).to_string();
     let zookeeper = Some(Subject::new(SubjectKind::Server, zookeeper))
         .filter(|subject| health.machines.has_ensemble && !general.subjects.contains(subject));
@@ -134,7 +135,8 @@ pub fn agent_host(info: &AgentInfo) -> Option<&str> {
 }
 
 fn server_host(key: &ServerKey) -> Option<&str> {
-    // If the server called without a network connection, `key.machine` is a description in words and not an IP address.
+    // `key.machine` is normally the IP address from which the server called. If the call did not come over the network,
+    // the field has a description in words. The server's announced address is then used instead.
     identifying(&key.machine)
         .filter(|machine| machine.parse::<IpAddr>().is_ok())
         .or_else(|| identifying(host_of(&key.address)))

@@ -171,8 +171,9 @@ fn on_machine(host: &str, command: &str) -> String {
     if is_local { command.to_owned() } else { format!("ssh -- {} {command}", shell_word(host)) }
 }
 
-/// Splits the machines that have the same problem into the entries of the problem list. Each machine gets its own
-/// entry, unless there are more than `SINGLE_MAX` machines, which then share one entry.
+/// Groups the machines that have the same problem, with one group for each entry in the list of problems.
+///
+/// Up to `SINGLE_MAX` machines each get their own entry. If there are more, they all share one entry.
 fn entries<T>(affected: &[T]) -> impl Iterator<Item = &[T]> {
     let per_entry = if affected.len() > SINGLE_MAX { affected.len() } else { 1 };
     affected.chunks(per_entry)

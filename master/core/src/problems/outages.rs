@@ -21,8 +21,8 @@ const DNS: &str = "dns";
 
 #[derive(Debug, Default)]
 pub(super) struct Outages {
-    /// The server roles, such as the batch framework, for which no running instance is the leader. The value is the
-    /// time since when the role has had no leader.
+    /// The kinds of servers, such as the batch framework, that have running instances but no leading instance. The
+    /// value is the time at which the detector first noticed that.
     leaderless: BTreeMap<&'static str, Now>,
 }
 
@@ -40,8 +40,8 @@ impl Outages {
         problems.extend(
             FRAMEWORK_ROLES.into_iter().filter_map(|role| self.no_leader(role, servers, schedulers, control, now)),
         );
-        // Skip a framework that has an instance in the list of servers, because the problems above already
-        // cover such a framework.
+        // The rest of this function reports frameworks without a scheduler. It skips a framework whose instances are in
+        // the list of servers, because the code above already reports a missing or failed instance.
         let is_listed = |id: &FrameworkId| {
             servers.iter().any(|(key, server)| {
                 if server.is_up() {
@@ -66,8 +66,8 @@ impl Outages {
     ) -> Option<Problem> {
         let running = || servers.iter().filter(move |(key, server)| key.role == role && server.is_up());
         let has_leader = |server: &Server| Some(schedulers.get(server.state.framework.as_ref()?)?.view.connected);
-        // An instance that has never been the leader does not know its framework's id. Such an instance counts as
-        // having a leader if any other instance has one.
+        // An instance only knows its framework's id once it has been the leader. For an instance without the id,
+        // `has_leader` returns `None`. Assume that such an instance has a leader if any other instance has one.
         let any_has_leader = running().any(|(_, server)| has_leader(server) == Some(true));
         let waiting: Vec<&ServerKey> =
             running().filter(|(_, server)| !has_leader(server).unwrap_or(any_has_leader)).map(|(key, _)| key).collect();

@@ -23,14 +23,16 @@ const FAILOVER_TIMEOUT_MIN: Duration = Duration::from_secs(60);
 /// A working scheduler acknowledges an update within this time.
 const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The detector reports a scheduler that has let offers expire without an answer more than this many times in a row.
+/// How many times in a row a scheduler may let its offers expire without an answer. Above this number, the detector
+/// reports the scheduler.
 const IGNORED_OFFERS_MAX: u32 = 1;
 
-/// Takeovers that are older than this no longer count as a problem.
+/// The detector reports schedulers that keep replacing each other if `TAKEOVERS_KEPT` takeovers have happened within
+/// this time.
 const TAKEOVERS_COUNT_FOR: Duration = Duration::from_secs(180);
 
-/// The detector warns when a framework's stored state reaches this size, because a write beyond the limit ends the
-/// framework's scheduler.
+/// The detector warns when a framework's stored state reaches this size, which is 80% of the limit. The warning comes
+/// early, because a scheduler ends if one of its writes exceeds the limit.
 const STATE_BYTES_WARNED: u64 = STATE_BYTES_MAX / 5 * 4;
 
 #[derive(Debug, Default)]

@@ -15,12 +15,16 @@ pub(super) const BALANCER: &str = "haproxy-gen";
 /// A server that is silent for this long is down.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
-/// A load balancer that has not reported to a new leader counts as down after this time. The time is short, because the
-/// balancer may have died with the previous leader, so that requests have been failing since before the election.
+/// A load balancer counts as down if it has not reported to a new leader within this time.
+///
+/// The time is short, because the balancer may have died together with the previous leader. In that case, requests have
+/// already been failing since before the election.
 const FIRST_SILENCE_OF_BALANCER_MAX: Duration = Duration::from_secs(3);
 
-/// A live scheduler subscribes again within this time after the master has closed the scheduler's stream. The master
-/// closes streams, for example, when the cluster gets its first user.
+/// How long a server's scheduler may be disconnected before the server counts as down.
+///
+/// The master sometimes closes the streams of healthy schedulers, for example when the cluster gets its first user. A
+/// healthy scheduler subscribes again within this time.
 const RESUBSCRIPTION_MAX: Duration = Duration::from_secs(2);
 
 /// The detector reports a clock that differs from the master's clock by more than this many milliseconds.
@@ -34,8 +38,10 @@ const SERVERS_OF_SENDER_MAX: usize = 32;
 /// The server role of the proxy that runs on an agent and gives services stable addresses.
 pub const VIP_PROXY: &str = "vip-proxy";
 
-/// The master adds no more proxies once the list has this many servers. Every agent may have a proxy, and the list must
-/// keep room for the frameworks, because clients use the list to find them.
+/// The master adds no further [`VIP_PROXY`] once the list has this many servers.
+///
+/// Every agent may run a proxy, so proxies alone could fill the list. The remaining entries stay free for other
+/// servers, because clients use the list to find the frameworks.
 const SERVERS_WITH_PROXIES_MAX: usize = 900;
 
 pub type StoredServers = BTreeMap<ServerKey, ServerState>;
@@ -72,7 +78,8 @@ pub(super) struct Server {
     last_seen: Now,
     /// The times in the server's latest report. This is `None` until the server has reported to this leader.
     report: Option<Timing>,
-    /// When the server stopped being its framework's scheduler. The server's next report clears this field.
+    /// This is set if the server was its framework's scheduler, and then lost its connection for too long or was
+    /// replaced by another instance. The server's next report clears this field.
     lost: Option<Wall>,
     /// When the server's scheduler lost its connection to the master. A report or a new subscription clears this field.
     disconnected: Option<Now>,
@@ -90,7 +97,8 @@ struct Timing {
 }
 
 impl Server {
-    /// Whether the server is this framework's leading instance, or was the leading instance when the server went down.
+    /// Whether the server is the leading instance of this framework. For a server that is down, this says whether it
+    /// was the leading instance when it went down.
     pub(super) fn leads(&self, framework: &FrameworkId) -> bool {
         !self.state.is_standby && self.state.framework.as_ref() == Some(framework)
     }
@@ -109,8 +117,11 @@ impl Server {
         self.state.silent_since.unwrap_or(self.last_seen.wall)
     }
 
-    /// Whether the report under `new_key` comes from this same server after a move or a restart. Comparing the servers'
-    /// ids is not enough, because a second process with a copy of the server's directory has the same id.
+    /// Whether the report `new` comes from this server, although the report's key differs from the server's `key`. A
+    /// key can change when a server moves or restarts.
+    ///
+    /// An equal server id is not enough, because a second process with a copy of the server's directory has the same
+    /// id. So the report must come from the same process, or from one that started after this server's last report.
     fn is_continued_by(&self, key: &ServerKey, new_key: &ServerKey, new: &ServerReport, now: Now) -> bool {
         // Server ids are not secret. So the principal or the address must match too, or anybody could replace another
         // server's entry.
@@ -171,8 +182,8 @@ impl Servers {
                 server.state.is_standby = true;
             }
         }
-        // An instance only reports its framework's id while it is the leader. So the master keeps the id
-        // from earlier reports.
+        // A standby does not report its framework's id. If this server reported the id earlier, when it was the leading
+        // instance, keep that id.
         let remembered = before.filter(|before| before.state.id == state.id).and_then(|before| before.state.framework);
         state.framework = state.framework.or(remembered);
         self.known.insert(key, Server { state, last_seen: now, report: timing, lost: None, disconnected: None });
@@ -216,8 +227,8 @@ impl Servers {
         for (key, server) in &mut self.known {
             let lasting = server.disconnected.filter(|time| now.monotonic.since(time.monotonic) >= RESUBSCRIPTION_MAX);
             server.lost = server.lost.or(lasting.map(|time| time.wall));
-            // A load balancer without an id has version 0.2. That version needs longer to find a new leader, so it gets
-            // the normal timeout.
+            // Only load balancers of version 0.2 report no id. They need longer to find a new leader, so they get the
+            // normal timeout instead of the short one.
             let is_urgent = server.report.is_none() && key.role == BALANCER && !server.state.id.is_empty();
             let timeout = if is_urgent { FIRST_SILENCE_OF_BALANCER_MAX } else { SILENCE_MAX };
             if now.monotonic.since(server.last_seen.monotonic) >= timeout {

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct SetupProblem {
     /// The agent, with its hostname as the name.
     pub agent: Subject,
-    /// The end of the title, such as `has no cpu limits`.
+    /// The words that follow the agent's name in the problem's title, such as `has no cpu limits`.
     pub state: String,
     pub reason: String,
     /// A command that the operator can run on the agent's machine. This is an empty string if no command helps.

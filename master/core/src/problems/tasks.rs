@@ -69,7 +69,8 @@ impl Tasks {
     pub(super) fn note(&mut self, key: &TaskKey, new: Option<&Arc<TaskView>>, now: Now) {
         let old = self.0.remove(key);
         let Some((view, phase)) = new.and_then(|view| Some((view, Phase::of(view)?))) else { return };
-        // The wait restarts when the kill policy changes, because a second kill may have set shorter times.
+        // A second kill may set a shorter drain time or grace period. Measured from the first kill, the task could then
+        // look overdue at once. So the time counts from now if the kill policy has changed.
         let since = old.filter(|old| old.phase == phase && old.view.kill == view.kill).map_or(now, |old| old.since);
         self.0.insert(key.clone(), Watched { view: Arc::clone(view), phase, since });
     }

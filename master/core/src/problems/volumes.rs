@@ -7,8 +7,8 @@ use proto_types::{
     wording::{count, shell_word},
 };
 
-/// Returns a sentence that names the persistent volumes on `agents`, which are unreachable. Returns `None` if the
-/// agents have no volumes.
+/// Returns a sentence that names the persistent volumes on these agents, as a warning that the data exists nowhere
+/// else. Returns `None` if the agents have no volumes.
 pub fn volumes_at_stake<'a>(agents: impl IntoIterator<Item = &'a AgentView>) -> Option<String> {
     let volumes: Vec<_> = agents
         .into_iter()

@@ -27,12 +27,13 @@ const RETURN_TIME: Duration = Duration::from_secs(30);
 pub(crate) struct Adoption {
     /// Ids with this epoch or an earlier epoch come from the lost registry.
     above: Epoch,
-    /// The frameworks from the lost registry that a master has removed after the loss.
+    /// The frameworks that have an id from the lost registry, and that were removed after the registry was lost. The
+    /// master must not adopt these frameworks again.
     dead_frameworks: BTreeSet<FrameworkId>,
     forgotten_agents: BTreeSet<AgentId>,
     term_began: Wall,
-    /// Until this time, agents that only the lost registry knew may still register, and may report tasks that the
-    /// master does not know.
+    /// Until this time, the master expects agents to register that this registry does not know. Such agents may report
+    /// tasks that the master does not know either.
     expects_until: Monotonic,
 }
 
@@ -80,8 +81,11 @@ impl Master {
         self.adoption.as_ref().is_some_and(|adoption| self.now.monotonic < adoption.expects_until)
     }
 
-    /// Whether agents may still report volumes that this registry lacks. The master waits a shorter time for the
-    /// volumes of unknown agents than for their tasks, because this wait delays the creation of new volumes.
+    /// Whether agents may still report volumes that this registry lacks.
+    ///
+    /// The master normally waits only `RETURN_TIME` for the volumes of unknown agents, although it waits longer for
+    /// their tasks. The reason is that this wait delays the creation of new volumes. The wait lasts longer if agents
+    /// that the registry does know are missing.
     pub(crate) fn expects_lost_volumes(&self) -> bool {
         let early = self.now.monotonic + self.config.reregistration_timeout.saturating_sub(RETURN_TIME);
         self.adoption.as_ref().is_some_and(|adoption| {

@@ -104,11 +104,13 @@ fn service_of(change: &RegistryChange) -> Option<(FrameworkId, String)> {
     Some((info.id.clone().filter(|_| change.principal.is_service())?, info.name.clone()))
 }
 
-/// Returns the log entries in `present` about frameworks that are newer than the backup. These are the frameworks of
-/// users, and the services that have a new id by now.
+/// Returns the log entries in `present` about frameworks that were registered after the backup was made.
 ///
-/// The restore must keep these entries, because the frameworks' tasks keep running. Agents report the tasks, but not a
-/// framework's owner, lasting name or stored state.
+/// This covers the frameworks of users. It also covers each service that is in the backup, but has a new framework id
+/// by now.
+///
+/// The restore must keep these entries, because the frameworks' tasks keep running. The agents will report those tasks,
+/// but they cannot report a framework's owner, lasting name or stored state.
 fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Vec<RegistryChange> {
     let removed = backup.iter().chain(present).filter_map(removed);
     let settled: BTreeSet<_> = backup.iter().filter_map(registered).chain(removed).collect();
@@ -152,8 +154,10 @@ fn lasting_names(changes: &[RegistryChange]) -> BTreeMap<FrameworkId, (Option<&s
     names
 }
 
-/// Maps the framework id that a service has in the backup to the service's new id, if the old framework no longer
-/// exists. An old framework that still exists is left out, because it may still have tasks.
+/// Finds the services whose framework in the backup has since been replaced by a new one. Maps each old framework id to
+/// the new id.
+///
+/// If the old framework still exists in `present`, it is left out, because it may still have tasks.
 fn successors(
     backup: &[RegistryChange],
     present: &[RegistryChange],
@@ -168,9 +172,11 @@ fn successors(
     gone.filter_map(|(id, name)| Some((id, later_id(&name)?))).collect()
 }
 
-/// Removes all entries from a backup that would make the master stop running tasks, because the reason for stopping
-/// them may no longer apply. A drain becomes a deactivation. Returns the remaining entries, and the agents that were
-/// deactivated in this way.
+/// Removes the entries from a backup that would make the master kill tasks or give them up. The reasons for those
+/// entries may no longer apply.
+///
+/// For example, this drops running failover timeouts. It turns a drain into a deactivation, which lets the tasks run.
+/// Returns the remaining entries, and the agents that were deactivated in this way.
 fn without_deadlines(registry: Vec<RegistryChange>, now: Wall) -> (Vec<RegistryChange>, BTreeSet<AgentId>) {
     let mut kept = Vec::new();
     let mut deactivated = BTreeSet::new();

@@ -213,9 +213,11 @@ impl Master {
         }
     }
 
-    /// Sets the timers of a new term. Agents, and frameworks that had a connected scheduler, get at least the
-    /// re-registration timeout to return. A framework that already had no scheduler gets the remaining failover timeout
-    /// that the registry has stored.
+    /// Sets the timers of a new leader.
+    ///
+    /// Agents get up to `reregistration_timeout` to register again. A framework whose scheduler was connected gets its
+    /// whole failover timeout, but at least `reregistration_timeout`. A framework that already had no scheduler only
+    /// gets the rest of its failover timeout, which is in `remaining`.
     fn start_timers(&mut self, remaining: &BTreeMap<FrameworkId, Duration>) {
         let changed: Vec<_> = self.agents.iter().map(|(id, _)| id.clone()).collect();
         for id in changed {
@@ -239,8 +241,8 @@ impl Master {
         let frameworks: Vec<_> =
             self.frameworks.iter().map(|(id, framework)| (id.clone(), framework.info.failover_timeout)).collect();
         for (id, timeout) in frameworks {
-            // A scheduler that was connected has only lost its leader. So it gets at least as long to return as agents
-            // do, even if its framework's failover timeout is shorter.
+            // A framework that is not in `remaining` had a connected scheduler, which now has to find the new leader.
+            // The scheduler gets at least as long for that as agents do, even if the failover timeout is shorter.
             let left = remaining.get(&id).copied().unwrap_or(timeout.max(self.config.reregistration_timeout));
             self.arm_failover(&id, left);
             self.subscribe_roles(&id);

@@ -4,12 +4,18 @@
 use crate::{Body, Master, state::ids::epoch_of};
 use proto_types::{Epoch, Principal, link::Registration, registry::Fact};
 
-/// An epoch that is more than this far ahead can only come from damaged data. The limit is large, because the
-/// replacement of a lost registry starts with the number of hours since 1970 as its epoch.
+/// The furthest that a reported epoch can be ahead of this master's epoch. A larger difference can only come from
+/// damaged data.
+///
+/// The limit is large, because epochs can jump. When a lost registry is replaced, the new registry starts with the
+/// number of hours since 1970 as its epoch.
 const STEP_MAX: u64 = 1 << 32;
 
 impl Master {
-    /// Whether the agent has registered with a later leader, or with another master in this epoch.
+    /// Whether the agent's registration shows that this master's state is outdated.
+    ///
+    /// That is the case if the agent has seen a later epoch. It is also the case if the agent has seen this master's
+    /// epoch, but has never registered with this master. Another master must then have led with the same epoch.
     pub(crate) fn knows_later_leader(&self, registration: &Registration) -> bool {
         if registration.epoch != self.epoch {
             return registration.epoch > self.epoch;
@@ -26,11 +32,13 @@ impl Master {
         epoch.0.saturating_sub(self.epoch.0) > STEP_MAX
     }
 
-    /// Ends the term, because an agent or scheduler has seen the epoch `seen`, which this registry does not know.
+    /// Ends this master's term as the leader, because an agent or a scheduler has seen the epoch `seen`, which this
+    /// registry does not know.
     ///
-    /// Either another master leads, or the registry was restored from a backup. If another master leads, the write to
-    /// the log fails, and that ends the term. After a restore, the write succeeds. The next term then gets a higher
-    /// epoch than `seen`, and adopts the agents and frameworks that the registry has lost.
+    /// There are two possible causes, and this function writes a log entry that works for both. If another master has
+    /// become the leader, the write fails, and the failure ends the term. If the registry was restored from a backup,
+    /// the write succeeds, and the effect `EndTerm` ends the term. The next leader then gets a higher epoch than
+    /// `seen`, and adopts the agents and frameworks that the backup lacks.
     pub(crate) fn on_later_epoch(&mut self, principal: &Principal, seen: Epoch) {
         if self.later_epoch.is_some_and(|known| known >= seen) || self.is_impossible_epoch(seen) {
             return;

@@ -1,5 +1,5 @@
-//! Stores the list of the cluster's servers in the registry. The core does nothing else with the list, because the
-//! problem detector watches the servers.
+//! Stores the list of the cluster's servers in the registry. `Master` does not use the list itself. The
+//! `ProblemDetector` uses it to find servers that are down.
 
 use crate::{LogIndex, Master};
 use proto_types::{Principal, registry::Fact, server::ServerChange};

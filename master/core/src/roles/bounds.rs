@@ -18,8 +18,10 @@ impl Node {
         self.allocated.get(name) + idle
     }
 
-    /// Computes the unused part of the role's guarantee. The resources `offered` count as unused. The resources that
-    /// must stay free for the subroles' guarantees count as used.
+    /// Computes the unused part of the role's guarantee.
+    ///
+    /// Offered resources normally count as used, but the resources in `offered` do not. The resources that must stay
+    /// free for the subroles' guarantees count as used, because they are a part of this role's guarantee.
     pub(crate) fn unused_guarantee(&self, offered: &Quantities) -> Quantities {
         let has =
             |name: &ResourceName| self.consumed(name).saturating_sub(offered.get(name)) + self.need_below.get(name);
@@ -115,8 +117,10 @@ impl Roles {
         headroom
     }
 
-    /// Computes by how much the role or an ancestor exceeds a limit. This happens when unreachable agents return with
-    /// tasks that the master did not count when it made offers.
+    /// Computes by how much the role or one of its ancestors is over its limit.
+    ///
+    /// A role can go over its limit when an unreachable agent returns. The master did not count that agent's tasks
+    /// while the agent was unreachable, so it may have given the role other resources in the meantime.
     pub(crate) fn excess(&self, role: &Role) -> Quantities {
         let mut excess = Quantities::default();
         for (_, node) in self.upwards(role) {
@@ -147,8 +151,10 @@ impl Roles {
         larger(&withheld.minus(&self.borrowed(&BTreeMap::new())), &self.unlent_to(role))
     }
 
-    /// A reclaimable role may borrow unused guarantees, except those of the roles in `self.unlent`. This computes how
-    /// much `role` must leave free for those roles.
+    /// Computes how much `role` must leave free for the guarantees of other roles, even if `role` is reclaimable.
+    ///
+    /// A reclaimable role may normally borrow the unused part of a guarantee. The guarantees of the roles in
+    /// `self.unlent` are the exception.
     pub(crate) fn unlent_to(&self, role: &Role) -> Quantities {
         let others = self.unlent.iter().filter(|other| !role.is_within(other)).filter_map(|other| self.get(other));
         others.fold(Quantities::default(), |sum, node| sum.plus(&node.need.minus(&node.need_below)))
@@ -165,16 +171,21 @@ impl Roles {
         }
     }
 
-    /// Looks for an unmet guarantee, starting at `role` and going up. A guarantee is unmet if `free` does not cover its
-    /// unused part. Returns the role with that guarantee, and the missing amount.
+    /// Finds the first guarantee that cannot be met, checking `role` and then its ancestors. Returns the role that has
+    /// this guarantee, and the missing amount.
+    ///
+    /// A guarantee cannot be met if its unused part is larger than the resources in `free` that `role` may take.
     pub(crate) fn unmet_guarantee(&self, role: &Role, free: &Quantities) -> Option<(Role, Quantities)> {
         let guaranteed = self.upwards(role).filter(|(_, node)| !node.guarantee.is_empty());
         let lack = |node: &Node| node.need.minus(&node.need_below).minus(&free.minus(&self.unlent_to(role)));
         guaranteed.map(|(above, node)| (above.clone(), lack(node))).find(|(_, lack)| !lack.is_empty())
     }
 
-    /// Computes the resources that reclaimable roles have borrowed. The resources in `offered` do not count. The master
-    /// need not keep the borrowed amount free for guarantees, because it can take that amount back.
+    /// Computes how much the reclaimable roles have borrowed, which is what they hold beyond their own guarantees and
+    /// reservations. The resources in `offered` do not count.
+    ///
+    /// The master can kill tasks to get the borrowed amount back. So it may keep that much less free for unused
+    /// guarantees.
     pub(crate) fn borrowed(&self, offered: &BTreeMap<Role, Quantities>) -> Quantities {
         let mut borrowed = Quantities::default();
         for (role, node) in self.borrowers.iter().filter_map(|role| Some((role, self.get(role)?))) {
@@ -210,8 +221,10 @@ impl Roles {
         }
     }
 
-    /// Computes the sums of guarantees as if `role` had this guarantee. For `role` and then each ancestor, the list has
-    /// the sum over its subroles. The last item is the sum for the whole cluster.
+    /// Computes what the stored sums of guarantees would be if `role` had this guarantee.
+    ///
+    /// The result has the value of `guaranteed_below` for `role`, then for its parent, and so on upwards. One more item
+    /// follows, which is the sum for the whole cluster.
     fn guarantee_sums_with(&self, role: &Role, guarantee: &Quantities) -> Vec<Quantities> {
         let none = Quantities::default();
         let mut old = none.clone();

@@ -11,8 +11,10 @@ const BLOCK: usize = if cfg!(test) { 2 } else { 64 };
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Members {
     order: Vec<Slot>,
-    /// One set for each full block. The set holds the members of that block and of all blocks before it. If a member
-    /// moves past the end of a block, only two bits change in that block's set.
+    /// The index. `order` is divided into blocks of `BLOCK` members. For each full block `i`, `prefixes[i]` is the set
+    /// of all members in the blocks 0 to `i`.
+    ///
+    /// When a member moves across the end of block `i`, one member leaves `prefixes[i]` and one enters it.
     prefixes: Vec<Slots>,
 }
 
@@ -62,7 +64,8 @@ impl Members {
         let slot = self.order[from];
         let blocks = from.min(to) / BLOCK..from.max(to) / BLOCK;
         for (prefix, block) in self.prefixes[blocks.clone()].iter_mut().zip(blocks) {
-            // `slot` moves past the end of this block. That pushes one other member past it in the opposite direction.
+            // `slot` crosses the boundary between this block and the next one. To make space, `neighbour` crosses the
+            // same boundary in the opposite direction.
             let neighbour = self.order[(block + 1) * BLOCK - usize::from(to < from)];
             prefix.toggle(slot);
             prefix.toggle(neighbour);

@@ -36,10 +36,10 @@ pub(crate) const WEIGHT_DEFAULT_MILLI: u64 = 1000;
 pub(crate) struct Roles {
     nodes: Table<Role, Node>,
     rankings: Rankings,
-    /// The allocation of each framework and each user, indexed by its slot in the ranking. The slots of
-    /// roles are unused here.
+    /// The allocation of each framework and each user. The index is the slot, which is the number of an entry in the
+    /// ranking. Roles have slots too, but their elements of this list are unused.
     clients: Vec<Client>,
-    /// The slots of the services to which the planner has given a weight.
+    /// The slots of the services that have a weight from [`Roles::weigh_services`].
     weighted: Vec<Slot>,
     /// The roles that have any allocation.
     holding: BTreeSet<Role>,
@@ -48,26 +48,32 @@ pub(crate) struct Roles {
     stale: bool,
     touched: Touched<Role>,
     relaxed: RelaxedLimits,
-    /// For each resource, the highest limit that any role has had in this term.
+    /// For each resource, the highest limit that any role has had under this leader. While `missing` is at least this
+    /// large, no limit allows any more, so the allocator need not try again.
     highest_limit: Quantities,
     guaranteed: Quantities,
-    /// The roles that are marked as reclaimable.
+    /// The reclaimable roles. They may borrow the unused guarantees of other roles, and the master may kill their tasks
+    /// to get those resources back.
     borrowers: OrdSet<Role>,
-    /// The roles whose guarantees reclaimable roles may not borrow.
+    /// The roles whose unused guarantees the master does not lend to reclaimable roles. Each of these roles has a
+    /// scheduler that sets no demands, and that scheduler could not get lent resources back.
     unlent: BTreeSet<Role>,
     /// Counts how often the resources that must stay free for guarantees have changed.
     need_changes: u64,
     /// The resources that must stay free for the guarantees of all roles.
     need: Quantities,
-    /// The resources of the agents that have not registered since the failover. Any role may be using these resources.
+    /// The resources of the agents that have not registered with this leader yet. The master does not know the tasks on
+    /// those agents, so it counts all these resources against the limit of every role.
     missing: Quantities,
 }
 
-/// The roles whose limits may allow more resources now than they did in the last allocation round.
+/// The roles that may be able to take more resources than in the last allocation round, because they are further below
+/// a limit now. The allocator must try these roles again.
 #[derive(Debug, Default)]
 pub(crate) struct RelaxedLimits {
     pub(crate) all: bool,
-    /// The roles whose limits may allow more now, together with their subroles. This only matters if `all` is false.
+    /// The allocator must try each of these roles and all their subroles again. If `all` is true, it tries every role,
+    /// and this set does not matter.
     pub(crate) within: BTreeSet<Role>,
 }
 
@@ -282,8 +288,9 @@ impl Roles {
         }
     }
 
-    /// Records that the limits of the role and its ancestors may allow more resources now, so that the
-    /// allocator tries again.
+    /// Makes the allocator try again the roles that a limit on `role`, or on one of its ancestors, may have blocked.
+    ///
+    /// It is enough to record the highest of these roles that has a limit, because an entry also covers its subroles.
     fn relax(&mut self, role: &Role) {
         if let Some((highest, _)) = self.upwards(role).filter(|(_, node)| !node.limit.is_empty()).last() {
             self.relaxed.within.insert(highest.clone());

@@ -1,9 +1,9 @@
 //! Ranks the users (owners) within a role. The allocator first picks a user, and then one of that user's frameworks. So
 //! a user gains nothing by starting more schedulers.
 //!
-//! A framework that no user has started is ranked directly in its role. If such a framework is one of the cluster's
-//! services, each of its tasks also counts towards the share of the user who owns the task. A service's weight grows
-//! with the number of users that the service works for.
+//! Some frameworks belong to no user. They compete directly with the users of their role. The cluster's services, such
+//! as the batch framework, are of this kind. A service runs tasks for many users, so its weight grows with the number
+//! of those users. Each of its tasks also counts towards the share of the user who owns the task.
 
 use super::{
     Roles,
@@ -19,12 +19,13 @@ use std::collections::BTreeMap;
 #[derive(Debug, Default)]
 pub(super) struct Client {
     pub(super) allocated: Quantities,
-    /// If this client is a framework, the handle that was stored when the framework was activated. Otherwise, this
-    /// field is unused.
+    /// The framework's position in the table of frameworks when it was last activated. This field is unused if the
+    /// client is a user.
     pub(super) framework: Handle,
-    /// If this client is a user, the number of that user's frameworks. Otherwise, this field is unused.
+    /// The number of the user's frameworks in this role. This field is unused if the client is a framework.
     frameworks: u32,
-    /// If this client is a service, its weights in the rankings without and with GPUs.
+    /// The two weights of a service, in thousandths. The first applies to offers without GPUs, and the second to offers
+    /// with GPUs. This is `None` for other clients.
     weights_milli: Option<ByScope<u64>>,
     /// If this client is a service, the resources that its tasks use for each user. The key is the user's slot.
     by_owner: BTreeMap<Slot, Quantities>,
@@ -59,8 +60,10 @@ impl Roles {
         self.leave_owner(role, old, &allocated);
     }
 
-    /// Changes the resources that a service's tasks use on behalf of one user. Call this only while those tasks are
-    /// charged to the service.
+    /// Changes the recorded resources that a service's tasks use for the user `owner`. `apply` adds or subtracts the
+    /// resources of a task.
+    ///
+    /// Call this only while that task's resources count as used by the service.
     pub(crate) fn count_for_owner(
         &mut self,
         role: &Role,
@@ -97,7 +100,8 @@ impl Roles {
         owners.map(|(name, slot)| (name.as_str(), &self.clients[*slot as usize].allocated))
     }
 
-    /// Replaces the weights of all services. A service with the weight 1000 is entitled to as much as one user.
+    /// Replaces the weights of all services. The weights are in thousandths, so a service with the weight 1000 is
+    /// entitled to as many resources as one user.
     pub(crate) fn weigh_services(&mut self, weights: &[(Slot, ByScope<u64>)]) {
         let before = std::mem::replace(&mut self.weighted, weights.iter().map(|(slot, _)| *slot).collect());
         let new = weights.iter().map(|(slot, weights)| (*slot, Some(*weights)));

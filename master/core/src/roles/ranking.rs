@@ -8,21 +8,22 @@ use super::{members::Members, shares::ByScope, slots::Slot};
 use proto_types::{FrameworkId, Role};
 use std::collections::VecDeque;
 
-/// A dominant share as a fixed-point fraction of the cluster, divided by the weight.
+/// An entry's dominant share, divided by the entry's weight. The dominant share is the largest fraction that the entry
+/// holds of any resource. `WHOLE` stands for the fraction 1.
 pub(super) type Share = u64;
 
 pub(crate) const ROOT: Slot = 0;
 
-/// The ranking remembers this many of the latest activations. A caller that has missed more activations must assume
-/// that every entry was activated.
+/// How many of the latest calls of `activate` the ranking remembers for `activated_since`. A caller that has fallen
+/// further behind must assume that every entry was activated.
 const ACTIVATIONS_MAX: usize = 4096;
 
 /// The kind of an entry in the ranking.
 #[derive(Debug, Clone)]
 pub(crate) enum Member {
     Root,
-    /// Groups the frameworks directly in this role. The group competes with the subroles as one member,
-    /// like Mesos's virtual leaf.
+    /// Groups the frameworks that are in this role itself, and not in a subrole. The whole group competes with the
+    /// subroles as if it were one more subrole. Mesos calls this a virtual leaf.
     FrameworksOf(Role),
     Role,
     Framework(FrameworkId),
@@ -40,8 +41,8 @@ impl Member {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Key {
     share: Share,
-    /// The value of `Ranking::events` when the entry last launched a task. If the entry has launched nothing, this is
-    /// the value when the entry was added.
+    /// Breaks ties between equal shares, in favour of the entry that has waited longest. This is the value of the
+    /// counter `Ranking::events` at the entry's last launch, or else when the entry was added.
     waits_since: u64,
 }
 
@@ -75,12 +76,15 @@ pub(crate) struct Ranking {
     events: u64,
 }
 
-/// Two rankings: one for offers without GPUs, and one for offers with GPUs. Each entry has the same slot in both, so
-/// the sets of slots that the allocator skips are valid for both rankings.
+/// Two rankings: one for offers without GPUs, and one for offers with GPUs.
+///
+/// Each entry has the same slot in both rankings. The allocator keeps sets of slots that it must skip, and can
+/// therefore use the same sets with both.
 #[derive(Debug, Default)]
 pub(super) struct Rankings {
     pub(super) without_gpus: Ranking,
-    /// This is `None` until GPUs affect a share, so that clusters without GPUs sort only once.
+    /// This is `None` until GPUs affect some entry's share. Until then, both rankings would be equal, so a cluster
+    /// without GPUs maintains only one.
     pub(super) with_gpus: Option<Ranking>,
 }
 
@@ -153,8 +157,9 @@ impl Ranking {
         self.activations
     }
 
-    /// Lists the entries that were activated after the activation counter had the value `seen`. Returns `None` if the
-    /// ranking no longer remembers all of those activations.
+    /// Lists the entries that were activated since the counter `activations` had the value `seen`.
+    ///
+    /// Returns `None` if more than `ACTIVATIONS_MAX` activations have happened since then.
     pub(crate) fn activated_since(&self, seen: u64) -> Option<impl Iterator<Item = Slot>> {
         let count = usize::try_from(self.activations - seen).ok().filter(|count| *count <= self.activated.len())?;
         Some(self.activated.range(..count).copied())

@@ -3,12 +3,17 @@
 use super::{WEIGHT_DEFAULT_MILLI, ranking::Share};
 use proto_types::{ResourceName, Scalar, resources::Quantities};
 
-/// The value that represents the whole cluster, at weight 1. A larger value would overflow with the smallest weight.
-/// With a smaller value, one small task would not change a share in a large cluster.
+/// The share of an entry that holds the whole cluster and has the weight 1.
+///
+/// A share is divided by a weight, so a larger value would overflow with the smallest weight. A smaller value would be
+/// too coarse: in a large cluster, one small task would not change a share at all.
 pub(crate) const WHOLE: u128 = 1_000_000_000_000;
 
-/// Two values: one for handing out resources without GPUs, and one for resources with GPUs. GPUs only count towards a
-/// share in the second case. So a role that uses a cluster's few GPUs can still get CPUs on other agents.
+/// A pair of values. The first applies when the master offers resources without GPUs, and the second when it offers
+/// resources with GPUs.
+///
+/// GPUs only count towards the second share. Otherwise, a role that uses all of a cluster's few GPUs would have the
+/// highest share, and would be the last to get CPUs on other agents.
 pub(crate) type ByScope<T> = [T; 2];
 
 /// Returns the index into a [`ByScope`] for resources that include this many GPUs.

@@ -44,8 +44,9 @@ impl Charges {
 impl ServiceUse {
     pub(super) fn count(&mut self, task: &TaskInfo, change: fn(&mut Quantities, &Resources)) {
         change(&mut self.all, &task.resources);
-        // Tasks with `on_every_agent` may run beside a job that has the whole agent. So the option only counts together
-        // with `app_id`, which users cannot set.
+        // A task with `on_every_agent` may run even beside a job that has asked for the whole agent. Users must not be
+        // able to claim that privilege. So the option only counts if the task also has an `app_id`, which users cannot
+        // set.
         if task.options.on_every_agent && task.options.app_id.is_some() {
             change(&mut self.on_every_agent, &task.resources);
         }
@@ -60,8 +61,8 @@ impl Master {
         }
         if let Some(found) = self.frameworks.change(framework) {
             found.used.add(resources);
-            // The framework may have left this task's role. A subscription only records the framework's user in its
-            // current roles, so record the user in this role here.
+            // A task may run in a role to which its framework no longer subscribes. The master records a framework's
+            // user only for the subscribed roles. So record the user for this role here.
             if let Some(user) = found.principal.user().filter(|_| !found.info.roles.contains(role)) {
                 self.roles.set_owner(role, framework, Some(user));
             }
@@ -104,7 +105,8 @@ impl Master {
         }
     }
 
-    /// Adds or subtracts the resources of a service's tasks in the budgets and shares of the users who own those tasks.
+    /// A service runs tasks on behalf of users. This adds the resources of each task to the budget and the share of the
+    /// task's owner, or subtracts them, as `booking` says.
     pub(crate) fn count_for_owners(
         &mut self,
         service: &FrameworkId,
@@ -160,8 +162,10 @@ impl Master {
         self.discharge(&agent, &key.framework, &role, &resources);
     }
 
-    /// The master saves resources on an agent for the framework's waiting tasks. This records that the saved resources
-    /// have changed from `before` to `after`.
+    /// Records that the resources which the master keeps on an agent for the framework's waiting tasks have changed.
+    /// The amount was `before`, and is now `after`.
+    ///
+    /// Kept resources count as allocated to the framework's role.
     pub(crate) fn account_kept(
         &mut self,
         agent: &AgentId,

@@ -12,8 +12,10 @@ pub(crate) type Map<K, V> = IndexMap<K, V, FxBuildHasher>;
 /// A set with the properties of [`Map`].
 pub(crate) type Set<K> = IndexSet<K, FxBuildHasher>;
 
-/// The position of a record in a [`Table`]. A lookup with a handle need not hash the key. Removing a record moves
-/// another record, so a handle can become outdated. The lookup then hashes the key, and still finds the right record.
+/// The position of a record in a [`Table`]. A lookup with a handle is faster, because it need not hash the key.
+///
+/// A handle can become outdated, because the removal of one record moves another. That is harmless. The lookup notices
+/// that the position has another key, and falls back to hashing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Handle(u32);
 
@@ -87,8 +89,9 @@ impl<K: Clone + Hash + Ord, V> Table<K, V> {
         self.records.swap_remove(key).map(|record| *record)
     }
 
-    /// Lists all records in storage order, which needs no lookups. The list starts at `position`, and wraps around to
-    /// the beginning.
+    /// Lists all records in the order in which they are stored. This is faster than `iter`, which looks up each key.
+    ///
+    /// The list starts at `position`, and wraps around to the beginning.
     pub(crate) fn starting_at(&self, position: usize) -> impl Iterator<Item = (&K, &V)> {
         let (before, after) = self.records.as_slice().split_at(position % self.records.len().max(1));
         after.iter().chain(before).map(|(key, record)| (key, &**record))

@@ -66,8 +66,8 @@ impl IdGenerator {
         self.offers.count
     }
 
-    /// Whether the agent's id has this master's epoch, although this master has not issued the id. If so, another
-    /// master must have led in the same epoch.
+    /// Whether another master has issued this agent id with the same epoch as this master's. Such an id has a higher
+    /// number than any agent id that this master has issued.
     pub(crate) fn has_not_issued(&self, id: &AgentId) -> bool {
         let number = id.as_str().rsplit_once('-').and_then(|(_, number)| number.parse::<u64>().ok());
         epoch_of(id.as_str()) == Some(self.epoch) && number.is_some_and(|number| number > self.agents.count)

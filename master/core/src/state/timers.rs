@@ -37,8 +37,10 @@ impl TimerKey {
 
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
-    /// The timers, sorted so that the latest deadline comes first. This order makes insertion fast, because a new timer
-    /// usually has the latest deadline, and a `BTreeMap` searches each node from its start.
+    /// The timers, with the latest deadline first.
+    ///
+    /// This order makes insertion fast. A new timer usually has the latest deadline, so it belongs at the front, and a
+    /// `BTreeMap` searches each of its nodes from the front.
     due: BTreeMap<Reverse<TimerKey>, Timer>,
     set: u64,
 }

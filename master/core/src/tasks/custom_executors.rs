@@ -96,9 +96,11 @@ impl Master {
         }
     }
 
-    /// Copies the resources of the running executor with the same id into `executor`, if the amounts and ports are
-    /// equal. The scheduler cannot name those resources exactly, because offers do not say which reservations the
-    /// executor uses.
+    /// Makes the resources of `executor` identical to those of the running executor with the same id, if both have the
+    /// same amounts and ports.
+    ///
+    /// The running executor may use reserved resources, and offers do not say which. So the scheduler cannot repeat the
+    /// resources exactly. Without this function, the master would take `executor` for a different executor.
     pub(crate) fn match_running_executor(&self, agent: &AgentId, id: &FrameworkId, executor: &mut ExecutorInfo) {
         let Some(held) = self.running_executor(agent, id, &executor.id).map(|info| &info.resources) else { return };
         if (held.quantities(), held.ports()) == (executor.resources.quantities(), executor.resources.ports()) {
@@ -106,10 +108,13 @@ impl Master {
         }
     }
 
-    /// Checks a launch's custom executor. If the agent must start the executor, returns the additional resources that
-    /// this takes. An idle executor that the new one replaces frees its own resources, which reduces the result.
+    /// Checks a launch's custom executor. Returns the resources that the executor needs, or `None` if the agent need
+    /// not start an executor.
     ///
-    /// `planned` is set if an earlier launch in this Accept starts an executor with the same id on this agent.
+    /// The new executor may replace an idle executor with the same id. The result is then only what the new executor
+    /// needs in addition to the resources of the old one.
+    ///
+    /// `planned` is set if an earlier launch in the same Accept call starts an executor with this id on this agent.
     pub(crate) fn needs_executor(
         &self,
         agent: &AgentId,

@@ -19,12 +19,17 @@ use proto_types::{
 };
 use std::{collections::VecDeque, sync::Arc};
 
-/// A master numbers its own updates of a task with the epoch in the high bits, and a counter in this many low bits.
-/// With fewer bits, the counter could run into the next term's numbers. With more, too few would remain for the epoch.
+/// The master creates some status updates itself. Their sequence numbers have the epoch in the high bits, and a counter
+/// in this many low bits.
+///
+/// With fewer bits, the counter could overflow into the numbers of the next epoch. With more bits, too few would remain
+/// for the epoch.
 const TERM_BITS: u32 = 20;
 
-/// Earlier versions used the milliseconds since 1970 as sequence numbers, which stay below this value until 2039. New
-/// sequence numbers start above this value, because a scheduler treats an update with a lower number as old.
+/// The sequence numbers of the master's own updates start above this value.
+///
+/// Earlier versions used the milliseconds since 1970 as sequence numbers, and those stay below this value until 2039.
+/// The new numbers must be higher, because a scheduler treats an update with a lower number as outdated.
 const LEGACY_SEQUENCE_MAX: u64 = 1 << 41;
 
 #[derive(Debug)]
@@ -103,15 +108,18 @@ impl Task {
     }
 
     pub(crate) fn next_master_sequence(&mut self, epoch: Epoch) -> u64 {
-        // The numbers include the epoch. So they rise from one term to the next, although the master stores no counter
-        // and reads no clock.
+        // A new leader must use higher numbers than all earlier leaders. The numbers contain the epoch, which rises
+        // with each leader. So the master needs neither a stored counter nor a clock.
         self.master_sequence =
             (self.master_sequence + 1).max(MASTER_SEQUENCES | (LEGACY_SEQUENCE_MAX + (epoch.0 << TERM_BITS)));
         self.master_sequence
     }
 
-    /// Queues a status update for the scheduler. Once the task is in a terminal state, a later update is still queued
-    /// until it is acknowledged, but does not change the task's state.
+    /// Queues a status update for the scheduler, and makes it the task's latest status if the task may enter that
+    /// state.
+    ///
+    /// For example, a task that has ended keeps its terminal state. A later update is still queued, and stays in the
+    /// queue until the scheduler acknowledges it.
     pub(crate) fn push(&mut self, status: TaskStatus) {
         if status.source != Source::Master {
             self.received = self.received.max(status.sequence);

@@ -16,8 +16,10 @@ pub(crate) struct Orphan {
 }
 
 impl Master {
-    /// Handles a reported task that no framework expects. The master acknowledges the task's updates, and kills the
-    /// task if it still runs. This happens if the scheduler has already acknowledged the task's end, or if a newer task
+    /// Handles a task that an agent reports, but that no framework expects. The master acknowledges the task's updates,
+    /// and kills the task if it still runs.
+    ///
+    /// A framework does not expect a task if its scheduler has already acknowledged the task's end, or if a newer task
     /// with the same id is on another agent.
     pub(crate) fn kill_orphan(&mut self, id: &AgentId, held: &AgentTask) {
         let AgentTask { key, latest, .. } = held;

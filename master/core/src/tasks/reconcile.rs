@@ -1,5 +1,7 @@
-//! Answers reconciliation requests. The answers follow Mesos's table for explicit reconciliation, except that the
-//! master also answers in the cases where Mesos stays silent.
+//! Answers reconciliation requests, in which a scheduler asks for the current states of its tasks.
+//!
+//! The master gives the same answers as Mesos does when a scheduler asks about particular tasks. Mesos sends no answer
+//! in some cases, but this master answers every query.
 
 use crate::{Master, effect::AgentState};
 use proto_types::{
@@ -11,8 +13,10 @@ use proto_types::{
 };
 use std::{ops::Bound, time::Duration};
 
-/// How long a scheduler should wait before it asks again about a task that may be on an absent agent. Most agents
-/// return within seconds of a failover, and the remaining agents take minutes, so a shorter wait would not help.
+/// How long a scheduler should wait before it asks again about a task whose agent may not have registered with this
+/// leader yet.
+///
+/// Most agents register within seconds of a failover. The others take minutes, so asking more often would not help.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 impl Master {

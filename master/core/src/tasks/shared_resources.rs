@@ -13,7 +13,8 @@ const KNOWN_MAX: usize = 1024;
 pub(crate) struct SharedResources(Set<Resources>);
 
 impl SharedResources {
-    /// Replaces the task's resources with an equal, shared list. It does nothing if another `Arc` points to the task.
+    /// Makes the task share its `Resources` value with earlier tasks that have equal resources. This does nothing if
+    /// another `Arc` points to the task, because the task cannot be changed then.
     pub(crate) fn share(&mut self, task: &mut Arc<TaskInfo>) {
         let Some(task) = Arc::get_mut(task) else { return };
         if let Some(known) = self.0.get(&task.resources) {

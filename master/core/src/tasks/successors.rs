@@ -11,13 +11,15 @@ use crate::{
 use proto_types::{FrameworkId, Rejection, RejectionKind, TaskId, TaskInfo, TaskKey, task::Launch};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// The accepted tasks of one launch that a later task may name in `successor_of`.
+/// The tasks of one launch that can be the first task of a chain. A later task of the launch joins a chain by naming
+/// one of these tasks in `successor_of`.
 #[derive(Debug, Default)]
 pub(crate) struct ChainHeads(Option<BTreeMap<TaskId, Arc<TaskInfo>>>);
 
 impl ChainHeads {
-    /// Creates an empty table for the launch. The table stays empty unless the launch has successors. It also stays
-    /// empty for a task group or a custom executor, because those cannot have successors.
+    /// Creates an empty table if the launch has successors, and otherwise `ChainHeads(None)`, which records no tasks.
+    ///
+    /// A task group or a launch with a custom executor also gets `None`, because those cannot have successors.
     pub(crate) fn of(launch: &Launch) -> Self {
         let may_have = !launch.group && launch.executor.is_none();
         let has = || launch.tasks.iter().any(|task| task.successor_of().is_some());
@@ -87,8 +89,10 @@ impl Master {
 }
 
 impl Task {
-    /// Whether this task still waits for the resources of the task `before`. This compares the resources of both tasks,
-    /// because the scheduler may have reused the id of a dropped successor for an unrelated task.
+    /// Whether this task still waits to take over the resources of the task `before`.
+    ///
+    /// Being listed as a successor of `before` is not enough. The listed task may have been dropped, and the scheduler
+    /// may have reused its id for an unrelated task. So this also compares the agent, the role and the resources.
     fn can_succeed(&self, before: &Self) -> bool {
         let same_place = self.agent == before.agent && self.role == before.role;
         self.waits && !self.state().is_terminal() && same_place && self.resources() == before.resources()

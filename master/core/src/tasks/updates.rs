@@ -44,8 +44,9 @@ impl Master {
                 continue;
             }
             if !task.is_new(status.sequence) {
-                // The agent resends updates until it gets an acknowledgement. If the scheduler has already acknowledged
-                // this update, the acknowledgement did not reach the agent, so the master sends it again.
+                // The agent has resent an update, because it has no acknowledgement yet. If the scheduler has already
+                // acknowledged the update, that acknowledgement was lost on its way to the agent. So send the
+                // acknowledgement again.
                 if status.sequence <= task.acknowledged {
                     to_acknowledge.push((key, task.acknowledged));
                 }
@@ -53,8 +54,8 @@ impl Master {
             }
             let output = status.take_output().map(|output| ((key.task.clone(), status.sequence), output));
             frameworks.entry(key.framework.clone()).or_default().extend(output);
-            // The agent normally marks the update of a reclaimed task. An agent of version 0.3 does not, nor does an
-            // agent that has restarted, so the master marks the update too.
+            // If the master has killed the task to meet another role's guarantee, the update must say so. The agent
+            // normally adds that reason itself. It does not if it has version 0.3, or has restarted since the kill.
             if self.planner.is_reclaimed(&key) {
                 status.mark_reclaimed();
             }
@@ -118,7 +119,8 @@ impl Master {
             if let Some(successor) = self.pass_to_successor(key) {
                 self.sync_accounts(&successor);
             }
-            // The task has no successors now, so this call does not recurse again.
+            // Now handle the ended task itself. `pass_to_successor` has emptied its list of successors, so this call
+            // does not enter this branch again.
             return self.sync_accounts(key);
         }
         let charged = task.charged;
@@ -229,8 +231,9 @@ impl Master {
             return;
         }
         if let Some(link) = self.agents.get(agent).and_then(|agent| agent.link) {
-            // The agent forgets an update once it is acknowledged. The master may be acknowledging because it has
-            // removed the task's framework, so the message waits until the latest removal is stored.
+            // The master may be acknowledging these updates only because it has removed their framework. An agent
+            // forgets acknowledged updates, and a new leader would still need them if the removal were lost. So the
+            // message waits until the latest removal is stored.
             self.out.send_agent(self.last_removal, link, ToAgent::Acknowledge(acknowledgements));
         }
     }
@@ -243,8 +246,8 @@ impl Master {
         let received = task.received;
         task.acknowledge(received);
         task.acknowledge(u64::MAX);
-        // The master can also forget an unreachable task. If the task's agent returns, the master tells the agent to
-        // shut the framework down.
+        // An unreachable task has not ended, but the master need not wait for it. If the task's agent returns, the
+        // master tells the agent to shut the removed framework down, which kills the task.
         let done = task.is_done() || task.state() == TaskState::Unreachable;
         if received > 0 {
             self.acknowledge_to_agent(&agent, vec![(key.clone(), received)]);
@@ -300,8 +303,10 @@ impl Master {
     }
 }
 
-/// Takes the next batch of updates to send. The batch stops when the scheduler would have as many unacknowledged
-/// updates as its credit allows.
+/// Takes the next batch of updates to send to the framework's scheduler.
+///
+/// The scheduler's credit is the number of unacknowledged updates that it accepts at a time. The batch ends when that
+/// number is reached, or when the batch fills a message.
 fn next_batch(framework: &mut Framework, outputs: &Outputs, agents: &mut BTreeSet<AgentId>) -> Vec<TaskStatus> {
     let mut batch = Vec::new();
     let mut weight = 0;
