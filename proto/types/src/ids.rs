@@ -98,7 +98,8 @@ macro_rules! text_id {
 }
 
 text_id! {
-    /// The id of a cluster. It is drawn at random once, and is the first entry of the cluster's log.
+    /// The id of a cluster. It is chosen at random when the cluster is created, and the masters store it with their
+    /// state.
     ClusterId
 }
 text_id! {
@@ -135,7 +136,7 @@ text_id! {
     VolumeId
 }
 text_id! {
-    /// The id of an offer. The id is only valid during the term of the leader that made the offer.
+    /// The id of an offer. The id becomes invalid when the master that made the offer stops being the leader.
     OfferId(ShortText)
 }
 text_id! {
@@ -147,7 +148,8 @@ text_id! {
     RequestId
 }
 text_id! {
-    /// The identity that caused an input or a stored record. It has a [kind](crate::principal::Kind) and a name.
+    /// The identity of a caller, such as `user:alice`. It has a [kind](crate::principal::Kind) and a name. Requests and
+    /// stored records carry a principal to say who has caused them.
     Principal(ShortText)
 }
 
@@ -165,8 +167,10 @@ impl ExecutorId {
     }
 }
 
-/// The number of a leading master's term. A later leader has a higher epoch. An agent refuses a master whose epoch is
-/// lower than the highest epoch that the agent has seen.
+/// The number of a period in which one master is the leader. Each new leader gets a higher epoch.
+///
+/// An agent remembers the highest epoch that it has seen, and refuses any master with a lower epoch. A former leader
+/// therefore cannot give orders to that agent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Epoch(pub u64);
 
@@ -176,7 +180,10 @@ impl fmt::Display for Epoch {
     }
 }
 
-/// A role, written as a path such as `research/physics`. Roles form a tree, along which the master shares resources.
+/// A role, which is a group of frameworks with a share of the cluster's resources.
+///
+/// A role is written as a path, so roles form a tree. For example, `research/physics` gets a part of the share of
+/// `research`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Role(ShortText);
 
@@ -223,10 +230,11 @@ impl Role {
         Self::stored(text)
     }
 
-    /// Creates a role from stored text. The text may have any length, because earlier versions allowed longer roles.
+    /// Creates a role from text that was read from storage. Unlike [`Self::new`], this accepts a text of any length,
+    /// because earlier releases allowed longer roles.
     ///
     /// # Errors
-    /// The part of the path that is not allowed.
+    /// A part of the path is not allowed. The error names that part.
     pub fn stored(text: &str) -> Result<Self, InvalidRole> {
         if text == "*" {
             return Ok(Self::any());

@@ -10,8 +10,8 @@ pub enum Kind {
     Anonymous,
     /// A person, or a program with a person's token.
     User,
-    /// One of the cluster's own servers: marathon-lite, the batch framework, the Docker front, haproxy-gen or the DNS
-    /// server.
+    /// One of the cluster's own servers: marathon-lite, the batch framework, the server for the Docker API, haproxy-gen
+    /// or the DNS server. This does not mean a service that a user deploys.
     Service,
     /// An agent.
     Agent,
@@ -61,7 +61,8 @@ impl Kind {
         Self::split(principal).0
     }
 
-    /// Returns the name of a principal that is given as text, or `None` if the principal is of another kind.
+    /// Returns the name in `principal` if the principal is of this kind. For example, `Kind::User` finds `alice` in
+    /// `user:alice`, but returns `None` for `agent:n1`.
     #[must_use]
     pub fn name_in(self, principal: &str) -> Option<&str> {
         let (kind, name) = Self::split(principal);
@@ -108,8 +109,8 @@ impl Principal {
         Kind::split(self.as_str()).1
     }
 
-    /// The user's name, as the `owner` fields of tasks and demands contain it. Returns `None` if the principal is not a
-    /// user.
+    /// If the principal is a user, returns the user's name without the kind, such as `alice`. The `owner` fields of
+    /// tasks and demands contain names in this form.
     #[must_use]
     pub fn user(&self) -> Option<&str> {
         Kind::User.name_in(self.as_str())

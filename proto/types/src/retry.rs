@@ -24,7 +24,8 @@ impl Backoff {
         pause
     }
 
-    /// The pause after a failed attempt. `failures` counts the earlier failures, so 0 gives the first pause.
+    /// The pause after a failed attempt. `failures` is the number of attempts that had failed before that attempt, so
+    /// pass 0 after the first failure.
     #[must_use]
     pub fn pause_after(&self, failures: u32) -> Duration {
         self.first.saturating_mul(2_u32.saturating_pow(failures)).min(self.max)

@@ -10,8 +10,10 @@ use std::{
 /// The longest text that is stored inline, in bytes.
 const INLINE_MAX: usize = 15;
 
-/// A string that sorts and hashes like `str`. Short strings are compared as two integers, whereas the usual
-/// small-string libraries call `memcmp`. This matters because comparing ids is most of the cost of a lookup in a table.
+/// A string that sorts and hashes like `str`, and is fast to compare if it is short.
+///
+/// Most of the time of a lookup in a table is spent on comparing ids. This type compares short strings as two integers.
+/// The usual libraries for small strings call `memcmp` instead, which is slower.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum ShortText {
     /// The text's bytes, padded with zeroes. A text that contains a zero byte is never stored inline.
@@ -20,8 +22,9 @@ pub(crate) enum ShortText {
     Long(Arc<String>),
 }
 
-/// Converts the bytes into a pair of integers, so that the pairs sort like the texts. The two integers overlap by one
-/// byte.
+/// Converts the bytes into a pair of integers. Comparing two such pairs gives the same result as comparing the texts.
+///
+/// The integers hold the first 8 and the last 8 of the 15 bytes, so the middle byte is in both.
 #[inline]
 fn numbers(bytes: &[u8; INLINE_MAX]) -> (u64, u64) {
     let number = |chunk: Option<&[u8; 8]>| chunk.map_or(0, |chunk| u64::from_be_bytes(*chunk));

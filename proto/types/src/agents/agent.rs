@@ -9,7 +9,8 @@ use std::time::Duration;
 pub struct AgentInfo {
     /// The machine's name, as users know it.
     pub hostname: String,
-    /// The address of the agent's own HTTP endpoint. The master can control the agent without reaching this address.
+    /// The address of the agent's own HTTP endpoint, as `host:port`. The master controls the agent without this
+    /// address, because the agent opens the connection to the master.
     pub address: String,
     /// The agent's total resources, whether they are in use or not.
     pub resources: Resources,
@@ -69,8 +70,11 @@ impl AdminState {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Drain {
-    /// The longest time that stopping one task may take. It caps the sum of the two times in the task's kill policy,
-    /// the drain time and the grace period. With `None`, the kill policy applies unchanged.
+    /// The longest time that stopping one task may take. With `None`, each task's [`crate::KillPolicy`] applies
+    /// unchanged.
+    ///
+    /// A kill policy has two times: the wait before SIGTERM, and the wait from SIGTERM to SIGKILL. This limit applies
+    /// to their sum.
     pub max_grace: Option<Duration>,
     /// When the remaining tasks get SIGKILL, if the drain has a deadline.
     pub deadline: Option<Wall>,
@@ -78,7 +82,7 @@ pub struct Drain {
     pub mark_gone: bool,
     /// Whether planned maintenance has started the drain. The drain then ends with the maintenance.
     pub maintenance: bool,
-    /// Whether running batch jobs may finish, instead of being killed when the drain starts.
+    /// Whether running batch jobs may finish. If this is false, the master kills the jobs when the drain starts.
     pub let_jobs_finish: bool,
 }
 

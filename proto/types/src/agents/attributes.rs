@@ -10,7 +10,8 @@ use std::fmt;
 /// release 0.2.
 pub const DOCKER_ENGINE: &str = "docker-engine";
 
-/// The name of the attribute that holds the address of the DNS server that an agent's tasks use.
+/// The name of an attribute that an agent sets if its tasks use a particular DNS server. The attribute's value is the
+/// IP address of that server.
 pub const RESOLVER: &str = "proffer-resolver";
 
 /// The value of an attribute.

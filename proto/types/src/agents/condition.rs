@@ -1,4 +1,7 @@
-//! Conditions of an agent. A condition is either a fault of the machine that keeps tasks off the agent, or a warning.
+//! Conditions, with which an agent reports what is wrong with its machine.
+//!
+//! Most conditions keep tasks off the agent. For example, an agent with a full disk takes no new tasks. The other
+//! conditions are only warnings.
 
 use crate::{
     TaskInfo, TaskStatus,
@@ -9,8 +12,10 @@ use crate::{
     weight::shortened,
 };
 
-/// The label in which a [`TaskStatus`] stores its machine fault. A new field is not possible, because the SDK exports
-/// the struct. The label exists only in memory, and is never sent.
+/// The label that holds [`TaskStatus::machine_fault`] in memory. The label is never sent, because protocol messages
+/// have a field for the fault.
+///
+/// `TaskStatus` cannot get such a field. The SDK exports the struct, so a new field would break the code of users.
 const LABEL: &str = "proffer.machine_fault";
 
 /// Something that is wrong with an agent's machine.
@@ -50,15 +55,17 @@ pub enum ConditionKind {
     ImageTooLarge,
     /// The machine cannot look up a Unix user that other agents know.
     UnknownUser,
-    /// The disk is so full that sandboxes will be removed early.
+    /// The disk of the work directory is nearly full. The agent therefore removes the sandboxes of ended tasks earlier
+    /// than usual.
     DiskPressure,
-    /// A persistent volume holds more than its size.
+    /// The data in a persistent volume is larger than the size that was reserved for the volume.
     VolumeOverSize,
     /// Another machine tries to register with the agent's id.
     HasCopy,
 }
 
-/// The tasks that an agent does not take while it has a certain kind of condition.
+/// Says which new tasks a condition keeps off its agent. `Image` and `User` mean the tasks whose image or Unix user is
+/// the condition's `subject`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Scope {
     Everything,
@@ -139,10 +146,11 @@ impl AgentCondition {
     /// The maximum number of conditions of one agent.
     pub const COUNT_MAX: usize = 32;
 
-    /// Longer messages are shortened, because every offer of the agent's resources carries the messages.
+    /// The maximum length of [`Self::message`], in bytes. The length is limited because the master repeats an agent's
+    /// conditions in the offers for that agent.
     const MESSAGE_BYTES_MAX: usize = 1024;
 
-    /// The maximum length of a subject, in bytes.
+    /// The maximum length of [`Self::subject`], in bytes.
     pub const SUBJECT_BYTES_MAX: usize = 512;
 
     /// Describes a condition.
@@ -150,7 +158,8 @@ impl AgentCondition {
     pub fn new(kind: ConditionKind, subject: &str, message: &str) -> Self {
         let line = |text: &str| text.replace(char::is_control, " ");
         let subject = line(&subject[..subject.floor_char_boundary(Self::SUBJECT_BYTES_MAX)]);
-        // Cut 64 bytes more, because `shortened` adds a remark. The result then fits, and is not cut again later.
+        // `shortened` inserts a remark such as `[900 bytes left out]`, so leave 64 bytes for that remark. The result is
+        // then within the limit, and stays unchanged if it passes through `new` again.
         let is_short = message.len() <= Self::MESSAGE_BYTES_MAX;
         let message = if is_short { line(message) } else { shortened(line(message), Self::MESSAGE_BYTES_MAX - 64) };
         Self { kind, subject, message }
@@ -197,8 +206,10 @@ impl AgentCondition {
         }
     }
 
-    /// Returns the problem that `proffer status` shows for this condition. `argument` is the agent's name as it appears
-    /// in the suggested command.
+    /// Returns the problem that `proffer status` shows for this condition.
+    ///
+    /// The problem suggests a command, such as `proffer why AGENT`. `argument` is the text that stands for `AGENT` in
+    /// that command.
     #[doc(hidden)]
     #[must_use]
     pub fn problem(&self, agent: Subject, argument: &str, since: Wall, has_tasks: bool) -> Problem {
@@ -249,8 +260,10 @@ impl TaskInfo {
 }
 
 impl TaskStatus {
-    /// The fault of the agent's machine that kept the task from starting, if any. Such a task is DROPPED. Launch the
-    /// task again, and it will go to another agent.
+    /// If the task could not start because of a fault of its agent's machine, returns that fault.
+    ///
+    /// The task's state is then DROPPED. The scheduler should launch the task again. The fault keeps the new task off
+    /// that agent.
     #[must_use]
     pub fn machine_fault(&self) -> Option<AgentCondition> {
         let mut lines = self.labels.get(LABEL)?.split('\n');

@@ -16,13 +16,14 @@ pub enum DrainPolicy {
     StopTasks,
     /// The scheduler moves the tasks itself. The tasks keep running while the scheduler is disconnected.
     MoveTasks,
-    /// The tasks are jobs that end by themselves. The master kills them when the drain starts, unless the drain lets
-    /// jobs finish.
+    /// The tasks are jobs that end by themselves. They keep running if the drain has [`Drain::let_jobs_finish`].
+    /// Otherwise, the master kills them when the drain starts.
     FinishJobs,
 }
 
 impl DrainPolicy {
-    /// Whether the master leaves the tasks running until this drain's deadline.
+    /// Whether a framework with this policy keeps its tasks when `drain` starts. If so, the master only kills the tasks
+    /// at the drain's deadline, if there is one.
     #[must_use]
     pub const fn keeps_tasks(self, drain: Drain) -> bool {
         match self {
@@ -65,7 +66,7 @@ impl AgentNotice {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AgentNotices {
-    /// The current state of each agent that has changed.
+    /// One notice for each agent with a change. The notice describes the agent's current state.
     pub notices: Vec<AgentNotice>,
     /// Whether the list is complete, so that the scheduler must forget all earlier notices. Every new session starts
     /// with such a list.

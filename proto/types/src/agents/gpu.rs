@@ -6,8 +6,9 @@ use std::{fmt, sync::Arc};
 /// The maximum length of a GPU's name, in bytes. NVIDIA's names are up to 48 bytes long.
 const BYTES_MAX: usize = 128;
 
-/// The name of a GPU or of a MIG instance, as NVIDIA's tools know it. It is an index, or a UUID such as `GPU-5f1a…` or
-/// `MIG-…`.
+/// The name of a GPU, as NVIDIA's tools know it. The name is an index such as `0`, or a UUID such as `GPU-5f1a…`.
+///
+/// A UUID that starts with `MIG-` names one part of a GPU that is split with NVIDIA's Multi-Instance GPU (MIG).
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GpuDevice(Arc<str>);
 
@@ -25,7 +26,8 @@ impl GpuDevice {
     pub const RUNTIME_VARIABLE: &str = "NVIDIA_VISIBLE_DEVICES";
     /// The variable that lists a process's GPUs by their machine-wide indexes.
     pub const INDEXES_VARIABLE: &str = "PROFFER_GPU_INDEXES";
-    /// The variable and value that make CUDA number GPUs as NVIDIA's other tools do.
+    /// An environment variable and its value. With this setting, CUDA gives each GPU the same index as NVIDIA's other
+    /// tools do.
     pub const CUDA_ORDER: (&str, &str) = ("CUDA_DEVICE_ORDER", "PCI_BUS_ID");
 
     /// The GPU with this name.

@@ -18,7 +18,8 @@ pub fn lists_host(list: &str, hostname: &str) -> bool {
         || entries.any(|entry| matches(entry, hostname) || short.is_some_and(|(short, _)| matches(entry, short)))
 }
 
-/// Whether a name that a user has given means this host. Letter case does not matter, and the name may lack the domain.
+/// Whether `name`, which a user has typed, refers to the host `hostname`. Letter case does not matter, and `name` may
+/// lack the domain. For example, `N1` matches `n1.example.com`.
 #[must_use]
 pub fn matches_host(name: &str, hostname: &str) -> bool {
     let short = hostname.split_once('.').map(|(short, _)| short);
@@ -38,7 +39,8 @@ fn matches(entry: &str, name: &str) -> bool {
             .any(|end| ranges.split(',').any(|range| is_in_range(range, &rest[..end])) && matches(after, &rest[end..]))
 }
 
-/// Whether a range such as `08-12` contains the number `digits`. The number must be padded with zeros like the range.
+/// Whether a range such as `08-12` contains the number `digits`. Leading zeros matter, so that range contains `09`, but
+/// not `9` or `009`.
 fn is_in_range(range: &str, digits: &str) -> bool {
     let (first, last) = range.split_once('-').unwrap_or((range, range));
     let is_padded = digits.len() == first.len() || (digits.len() > first.len() && !digits.starts_with('0'));

@@ -12,8 +12,10 @@ use std::borrow::Cow;
 /// The name of the attribute in which an agent lists its partitions, separated by commas.
 pub const PARTITION_ATTRIBUTE: &str = "partition";
 
-/// Whether an agent belongs to the partition `name`. If the partition lists no hosts and no constraints, the agent is
-/// only a member if the agent's attribute `partition` contains `name`.
+/// Whether an agent belongs to the partition `name`.
+///
+/// A partition may select its agents with `hosts`, with `constraints`, or with both. The agent must then match all of
+/// these. If the partition has neither, the agent must list `name` in its own attribute `partition`.
 #[must_use]
 pub fn has_agent(
     name: &str,
@@ -51,12 +53,15 @@ pub fn meets_any(agent: &AgentInfo, alternatives: &[Constraint]) -> bool {
     })
 }
 
-/// Parses the constraint of a job or a partition, such as `rack=r1|ssd`, into its alternatives.
+/// Parses the constraint of a job or a partition into its alternatives, which `|` separates.
+///
+/// For example, `ssd|rack=r1` has two alternatives: the agent has the attribute `ssd`, or its attribute `rack` is `r1`.
 ///
 /// # Errors
 /// Returns the part of the text that is not valid.
 pub fn alternatives(text: &str) -> Result<Vec<Constraint>, &str> {
-    // `name=a|b` is not split. It stays one constraint with the value `a|b`, as in earlier releases.
+    // A text such as `name=a|b` could mean `name=a` or `b`. Earlier releases read it as one constraint with the value
+    // `a|b`, so it keeps that meaning.
     let is_one_value = text.split_once('=').is_some_and(|(name, value)| !name.contains('|') && !value.contains('='));
     let several = text.split('|').map(alternative).collect::<Result<_, _>>().ok().filter(|_| !is_one_value);
     several.map_or_else(|| alternative(text).map(|constraint| vec![constraint]), Ok)

@@ -7,8 +7,10 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// The description of a reservation. Unlike in Mesos, a reservation has an id. Repeating a request therefore changes
-/// nothing, and a request with the same id replaces the reservation.
+/// The description of a reservation.
+///
+/// Unlike in Mesos, a reservation has an id. A request to reserve resources replaces any reservation with the same id.
+/// It is therefore safe to repeat a request, because the resources are not reserved twice.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReservationInfo {
     /// The reservation's id, unique on its agent.
@@ -34,9 +36,10 @@ impl ReservationInfo {
         self.volumes().chain(self.plain()).collect()
     }
 
-    /// Applies the reservations in order to `all`, an agent's total resources, and returns the result. If a reservation
-    /// needs more than is left, it gets only what is left. That can happen because the agent may have fewer resources
-    /// now than when the reservation was made.
+    /// Returns `all`, an agent's total resources, with the reserved parts marked as reserved.
+    ///
+    /// The agent may have fewer resources now than when the reservations were made. The reservations therefore take
+    /// their resources in order, and each one gets at most what the earlier ones have left.
     pub fn apply<'a>(all: &Resources, reservations: impl IntoIterator<Item = &'a Self>) -> Resources {
         let mut plain = all.clone();
         let mut made = Vec::new();

@@ -5,7 +5,8 @@ use crate::{
     task::DirectorySource,
 };
 
-/// A description omits a path or an app id that has more bytes than this, so that descriptions stay small.
+/// The maximum length of [`VolumeInfo::path`] and [`VolumeInfo::app`], in bytes. A longer text is left out, so that a
+/// `VolumeInfo` stays small.
 const TEXT_BYTES_MAX: usize = 1024;
 
 /// A persistent volume. Agents older than release 0.4 stored only the id, so the other fields may be unset.
@@ -19,25 +20,28 @@ pub struct VolumeInfo {
     pub role: Option<Role>,
     /// The volume's size in MiB.
     pub size: Option<Scalar>,
-    /// The app of the last task that used the volume. Only agents know this.
+    /// The app of the last task that used the volume. This comes from the task, so [`Self::of_reservation`] leaves it
+    /// unset.
     pub app: Option<String>,
     /// The path at which the volume's last task mounted it. For a pod, this is the volume's name within the pod.
     pub path: Option<String>,
     /// The note that the scheduler attached to the last task that used the volume.
     pub note: Option<String>,
-    /// The owner of the volume's last reservation. The master uses this field if its registry no longer has the
-    /// reservation.
+    /// The owner of the volume's last reservation. A volume's data can outlast its reservation, and this field then
+    /// tells the master whose data it is.
     pub owner: Option<Principal>,
-    /// The framework that made the volume's last reservation. The master uses this field if its registry no longer has
-    /// the reservation.
+    /// The named framework that made the volume's last reservation. The master relies on this field once the
+    /// reservation itself no longer exists.
     pub framework: Option<crate::FrameworkId>,
-    /// The other resources, such as cpus, that the volume's last task used from the same reservation. They are listed
-    /// without the reservation, and exclude volumes. Only agents know them.
+    /// The resources, such as cpus, that the volume's last task used from the same reservation as the volume.
+    ///
+    /// The list has no volumes, and its entries are not marked as reserved. It comes from the task, so
+    /// [`Self::of_reservation`] leaves it empty.
     pub resources: Resources,
 }
 
 impl VolumeInfo {
-    /// The maximum length of a note, in bytes.
+    /// The maximum length of [`Self::note`], in bytes.
     pub const NOTE_BYTES_MAX: usize = TEXT_BYTES_MAX;
 
     /// Creates a description that has only the volume's id.
@@ -104,8 +108,10 @@ impl VolumeInfo {
     }
 }
 
-/// Returns the path to store in a volume's description. It comes from the task's options, or else from the task's mount
-/// of the volume. Apps and pods must use the options, because a pod identifies its volumes by name.
+/// Returns the value for [`VolumeInfo::path`]. This is the volume's entry in the task's option `volume_paths`.
+///
+/// Without such an entry, it is the path at which the task mounts the volume. This fallback is not used for the tasks
+/// of apps and pods, because a pod identifies a volume by its name, and not by a mount path.
 fn path_of<'a>(task: &'a TaskInfo, id: &VolumeId) -> Option<&'a String> {
     let mut directories = task.command.directories.iter().filter(|_| task.options.app_id.is_none());
     let mounted = directories.find(|directory| matches!(&directory.source, DirectorySource::Volume(own) if own == id));

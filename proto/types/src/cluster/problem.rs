@@ -12,7 +12,8 @@ pub enum ProblemKind {
     DiskFull,
     /// An agent's machine lacks something that tasks need, such as a cgroup controller.
     AgentSetup,
-    /// An agent has a condition other than a full disk.
+    /// An agent reports a fault of its machine, as a [`crate::AgentCondition`]. A full disk has its own kind,
+    /// [`Self::DiskFull`].
     AgentCondition,
     /// A drain takes longer than it should.
     DrainOverdue,
@@ -24,7 +25,8 @@ pub enum ProblemKind {
     CertificateExpiring,
     /// A setting leaves the cluster open to unauthorized access.
     Security,
-    /// The registry or the history cannot be written or reached.
+    /// Something is wrong with the cluster's stored data. For example, a store is filling up, or the history of events
+    /// cannot be written.
     Storage,
     /// A backup was restored, and an operator has to look at the result.
     Restored,
@@ -34,7 +36,7 @@ pub enum ProblemKind {
     TaskStuck,
     /// A connected scheduler does not acknowledge updates or answer offers.
     SchedulerStuck,
-    /// The state of a job's tasks is unknown, or the queue does not move.
+    /// A job's task has been unreachable for some time. Or no batch job is running, although one is ready to start.
     JobStuck,
     /// The instances of an app keep failing.
     CrashLoop,
@@ -48,27 +50,30 @@ pub enum ProblemKind {
     Traffic,
     /// The server that provides the Docker API for the cluster cannot use an agent's Docker engine.
     DockerEngine,
-    /// A container is waiting for free resources, or is running without a task.
+    /// A container from the cluster's Docker API lacks resources. Either it was refused because no agent had enough
+    /// free resources, or it runs although the cluster has set none aside for it.
     ContainerWaiting,
-    /// A service, or a role with a guarantee, waits for resources that other frameworks hold.
+    /// Important work waits for resources that other frameworks are using. The work is either an instance of a service,
+    /// or lies within the resources that are guaranteed to its role.
     RoomHeld,
-    /// Work has waited for a long time. Either newer work keeps overtaking it, or the resources that the master holds
-    /// back for it stay idle.
+    /// A large task or a gang has waited for a long time. Either newer work keeps starting before it, or the resources
+    /// that the master has collected for it have long been idle.
     LongWait,
-    /// A machine that ran several parts of the cluster no longer answers at all.
+    /// A machine ran at least two of the cluster's servers, such as a master and an agent, and all of them are down.
     MachineDown,
     /// Most requests for an app fail.
     RequestsFailing,
-    /// A run-once app has used up its attempts.
+    /// An app that should run once to its end, such as a database migration, has failed in all its attempts.
     RunFailed,
-    /// An app's current definition was not rolled out, and no deployment is rolling it out any more.
+    /// The rollout of an app's current definition was given up. No deployment is trying to finish that rollout.
     ReleaseFailed,
     /// An app needs more instances for its load than its autoscaling maximum allows.
     AutoscaleLimit,
     /// A load balancer or DNS server cannot reach an app's instances, or cannot reach Marathon. The API shows this kind
     /// under the same name as [`Self::Traffic`].
     TrafficSymptom,
-    /// A persistent volume needs an operator's decision.
+    /// An operator must decide what happens to persistent data. For example, an agent still has the data of a volume
+    /// whose reservation no longer exists.
     Volume,
 }
 
@@ -90,8 +95,10 @@ pub struct Problem {
     pub severity: Severity,
     /// When the problem began.
     pub since: Wall,
-    /// The affected objects, the main object first. If the list includes an unreachable agent, that agent counts as the
-    /// cause of the problem.
+    /// The objects that the problem affects. The main object comes first.
+    ///
+    /// If one of them is an unreachable agent, `proffer status` usually shows this problem as an effect of that agent's
+    /// problem.
     pub subjects: Vec<Subject>,
     /// One short line without a full stop, such as `/shop/web keeps failing`. It contains the main object's name.
     pub title: String,

@@ -1,4 +1,7 @@
-//! The state that a master stores, as facts in the past tense. `proto/storage/v1/registry.proto` is the stored form.
+//! The registry, which is the state that the masters store.
+//!
+//! The registry is a log of changes. Each change is a [`Fact`] that says what has happened, such as "an agent was
+//! admitted". `proto/storage/v1/registry.proto` defines how the changes are stored.
 
 use crate::{
     AgentId, AgentInfo, Epoch, FrameworkId, FrameworkInfo, Principal, ReservationId, ReservationInfo, Role,
@@ -28,7 +31,8 @@ pub enum Fact {
     /// This registry replaces a registry that was lost. The master learns the lost state from the agents and frameworks
     /// that reconnect.
     ClusterAdopted {
-        /// Ids from this epoch and from all earlier epochs were issued under the lost registry.
+        /// The lost registry has used epochs up to this one. An id that a master issues contains the master's epoch, so
+        /// an id with this epoch or a lower one comes from the lost registry.
         above: Epoch,
     },
     /// An agent was admitted, or registered again with a changed description.
@@ -57,7 +61,8 @@ pub enum Fact {
         /// When the agent was marked as GONE.
         since: Wall,
     },
-    /// The master removed its record of an agent that was marked as GONE. The agent's id stays invalid.
+    /// The master removed its record of an agent that was marked as GONE. Even so, no agent can register with this id
+    /// again.
     AgentForgotten {
         /// The agent's id.
         agent: AgentId,
@@ -67,7 +72,8 @@ pub enum Fact {
         /// The agent's id.
         agent: AgentId,
     },
-    /// The master offers an agent's resources again, and the agent's tasks may stay.
+    /// A deactivated, draining or drained agent became active again. The master offers the agent's resources, and the
+    /// agent's tasks no longer have to end.
     AgentReactivated {
         /// The agent's id.
         agent: AgentId,
@@ -109,14 +115,18 @@ pub enum Fact {
         /// framework is unknown.
         framework: Option<FrameworkId>,
     },
-    /// A reservation was removed, so every role may use the resources again. The reservation's volumes must be wiped.
+    /// A reservation was removed, so every role may use its resources again. The agent must now delete the data of the
+    /// reservation's volumes.
     AgentUnreserved {
         /// The agent's id.
         agent: AgentId,
         /// The id of the removed reservation.
         reservation: ReservationId,
     },
-    /// These volumes must be wiped. Snapshots also use this fact for the wipes that are still pending.
+    /// These volumes were destroyed, and the agent must delete their data.
+    ///
+    /// A snapshot, which replaces the earlier entries of the log, also contains this fact. There, it lists the volumes
+    /// whose data the agent has not deleted yet.
     AgentVolumesDiscarded {
         /// The agent's id.
         agent: AgentId,
@@ -130,8 +140,8 @@ pub enum Fact {
         /// The ids of the wiped volumes.
         volumes: Vec<VolumeId>,
     },
-    /// A framework was registered, its description changed, or a scheduler with a higher incarnation number took it
-    /// over.
+    /// A framework was registered, or its description changed. The master also stores this fact when a scheduler with a
+    /// higher `incarnation` takes the framework over.
     FrameworkRegistered {
         /// The framework's description, including its id.
         info: Arc<FrameworkInfo>,
@@ -141,20 +151,25 @@ pub enum Fact {
         registered: Wall,
         /// What happens to the framework's tasks when their agent drains.
         drain_policy: DrainPolicy,
-        /// The framework's demands that reserve whole agents for a period of time. These demands are stored because a
-        /// newly elected master must honour them even before the scheduler reconnects.
+        /// The framework's demands that have a [`Demand::period`]. Each of them reserves whole agents for that period.
+        ///
+        /// The master stores these demands because a newly elected master must keep the agents free even before the
+        /// scheduler has reconnected.
         periods: Vec<Demand>,
     },
-    /// A framework got a permanent name by which its schedulers find it, or another scheduler became the active
-    /// scheduler.
+    /// A framework became a named framework, which means that its schedulers find it by its name. The master stores
+    /// this fact again when another of these schedulers becomes the active one.
     FrameworkNamed {
         /// The framework's id.
         framework: FrameworkId,
-        /// The active scheduler. Only this scheduler may reconnect without reading the framework's stored state again.
+        /// The active scheduler. If it loses its connection, it may continue with the state that it has in memory. Any
+        /// other scheduler must first read the framework's stored state.
         scheduler: Option<SchedulerId>,
     },
-    /// A named framework has changed the key-value state that the master stores for it. A large write is split into
-    /// several of these facts, which are stored in one batch.
+    /// A named framework has changed the keys and values that the master stores for it.
+    ///
+    /// The master splits a large write into several `StateWritten` facts. It stores them in one batch, so that either
+    /// all of them take effect or none.
     StateWritten {
         /// The framework's id.
         framework: FrameworkId,
@@ -163,8 +178,8 @@ pub enum Fact {
         /// The new values.
         changes: Changes,
     },
-    /// A framework got a new owner, which is the principal of this `RegistryChange`. No earlier owner may take the
-    /// framework back.
+    /// A framework got a new owner. The new owner is the [`RegistryChange::principal`] that is stored with this fact.
+    /// The earlier owners can no longer take the framework over.
     FrameworkHandedOver {
         /// The framework's id.
         framework: FrameworkId,
@@ -194,13 +209,17 @@ pub enum Fact {
         weight_milli: u64,
         /// The role's limit. An empty limit means that the role is unlimited.
         limit: Limits,
-        /// The role's guarantee, which may be empty.
+        /// The resources that are guaranteed to the role. Other roles must leave them free. If this is empty, the role
+        /// has no guarantee.
         guarantee: Quantities,
-        /// The master may kill this role's tasks when another role's guarantee needs their resources. This is the time
-        /// between the master's warning and the kill. With `None`, the master never kills the tasks for that reason.
+        /// If this is set, the master may kill this role's tasks to free resources that are guaranteed to another role.
+        ///
+        /// The value is the time from the master's warning to the kill. With `None`, the master never kills the role's
+        /// tasks for that reason.
         reclaimable: Option<Duration>,
     },
-    /// A server other than an agent is new, has changed, or was removed.
+    /// The master's record of a server, such as a load balancer, was added, changed or removed. Agents have their own
+    /// facts.
     ServerChanged(Box<ServerChange>),
     /// A record about users, tokens, machines or certificate authorities was stored or removed.
     AccessChanged {

@@ -1,4 +1,7 @@
-//! Which versions of Proffer work together. Running servers may be one release apart. Stored state may be of any age.
+//! Decides which versions of Proffer work together.
+//!
+//! The servers of a running cluster may be one release apart, such as 0.3 and 0.4. There is no such limit for stored
+//! state, so a server reads what any earlier release has written.
 
 use std::fmt;
 
@@ -20,8 +23,10 @@ impl Release {
         Some(Self { major: numbers.next()?.ok()?, minor: numbers.next()?.ok()? })
     }
 
-    /// Whether another release lies between `self` and `other`. Any release of the previous major version counts as
-    /// adjacent to `N.0`, because the numbers do not show which of them was the last.
+    /// Whether another release lies between `self` and `other`, as 0.3 lies between 0.2 and 0.4.
+    ///
+    /// The numbers do not show which release was the last one before 1.0. So 1.0 is treated as the direct successor of
+    /// every 0.x. The same rule applies to later major versions.
     fn is_far_from(self, other: Self) -> bool {
         let older = self.min(other);
         let newer = self.max(other);
@@ -56,11 +61,11 @@ pub struct Newer {
 }
 
 impl Newer {
-    /// Returns this error if the version `writer`, which wrote some stored state, is of a newer release than this
-    /// program.
+    /// Returns the error if `writer` belongs to a newer release than this program. `writer` is the version that has
+    /// written some stored state.
     ///
-    /// Call this only to explain a read that has failed. State from a newer release is often readable, and only the
-    /// format number in its header decides that.
+    /// Call this only to explain a read that has already failed. Do not use it to decide whether to read, because state
+    /// from a newer release is often readable. The format number in the state's header decides that.
     #[must_use]
     pub fn of(writer: &str) -> Option<Self> {
         (Release::of(writer)? > Release::of(VERSION)?).then(|| Self { writer: writer.to_owned() })

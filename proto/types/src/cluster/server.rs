@@ -2,23 +2,27 @@
 
 use crate::{FrameworkId, time::Wall};
 
-/// The server roles (subcommands) that run a framework. Each is also the default name of its framework.
+/// The values of [`ServerKey::role`] for the servers that run a framework. Each value is also the default name of that
+/// server's framework.
 pub const FRAMEWORK_ROLES: [&str; 3] = ["marathon", "batch", "docker"];
 
-/// The server role of a login node, which is the subcommand in `proffer login-node`.
+/// The value of [`ServerKey::role`] for a server that was started with `proffer login-node`.
 pub const LOGIN_NODE_ROLE: &str = "login-node";
 
 /// Identifies a server.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ServerKey {
-    /// The server's subcommand, such as `marathon`.
+    /// The kind of server, which is the subcommand of `proffer` that starts it, such as `marathon`. This has nothing to
+    /// do with the [`crate::Role`] of a framework.
     pub role: String,
     /// The server's address, as `host:port`.
     pub address: String,
     /// The principal with which the server announces itself to the master.
     pub principal: String,
-    /// The IP address from which the server announces itself. This tells apart servers on different machines whose
-    /// `address` is the same loopback address.
+    /// The IP address from which the server announces itself.
+    ///
+    /// Two servers on different machines can have the same loopback `address`, such as `127.0.0.1:8080`. This field
+    /// tells them apart.
     pub machine: String,
 }
 

@@ -23,7 +23,10 @@ pub enum Selector {
     Zone,
 }
 
-/// The test for the selected property. An attribute that is not text satisfies every predicate except `NotExists`.
+/// The test for the selected property.
+///
+/// `Equals` and `NotEquals` only compare text. If an attribute is a number or a list of ranges, it passes both tests,
+/// whatever its value is. It also passes `Exists`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Predicate {
     /// The agent has the property.
@@ -50,8 +53,8 @@ pub struct Constraint {
 pub struct OfferConstraints {
     /// An agent must meet all constraints of one of these groups. If there are no groups, every agent qualifies.
     pub groups: Vec<Vec<Constraint>>,
-    /// The amounts that must be free on one agent at the same time for the framework to get an offer. If this is empty,
-    /// the master's own minimum offer size applies.
+    /// The framework only gets an offer for an agent on which all these amounts are free. If this is empty, the
+    /// master's own minimum size for offers applies.
     pub minimum: Quantities,
 }
 

@@ -26,15 +26,20 @@ pub struct Demand {
     pub id: String,
     /// The role of the tasks. The default is the framework's first role.
     pub role: Option<Role>,
-    /// The resources that each task needs. The master never holds ports back for a demand.
+    /// The amounts that each task needs. Ports are not included, so the master does not hold any ports back for the
+    /// tasks.
     pub resources: Quantities,
-    /// The resources that one task needs on each agent. Set this if the tasks must start together and their size
-    /// differs from agent to agent. `resources` is then the average size of a task.
+    /// For each listed agent, the resources that one task needs there.
+    ///
+    /// Set this only with `all_at_once`, if the size of a task depends on its agent. Then set `resources` to the
+    /// average size of a task.
     pub resources_by_agent: BTreeMap<AgentId, Quantities>,
     /// The number of waiting tasks. The master ignores a demand whose count is 0.
     pub count: u32,
-    /// An agent must meet all constraints of one of these groups. If there are no groups, the role's offer constraints
-    /// apply.
+    /// Groups of constraints. An agent is suitable if it meets all constraints of at least one group.
+    ///
+    /// If this is empty, the master uses the groups in the framework's [`crate::constraints::OfferConstraints`] for the
+    /// role.
     pub constraints: Vec<Vec<Constraint>>,
     /// The only agents on which the tasks may run. An empty set allows all agents.
     pub agents: BTreeSet<AgentId>,
@@ -45,31 +50,45 @@ pub struct Demand {
     /// Whether the tasks are a gang, which means that they must all start together. The master then offers the
     /// resources for all of the tasks at once.
     pub all_at_once: bool,
-    /// Whether each task needs all CPUs, memory and GPUs of its agent. Only the resources in
-    /// [`OfferDetails::used_on_every_agent`] may be in use by other tasks.
+    /// Whether each task needs all CPUs, memory and GPUs of its agent.
+    ///
+    /// The exception is apps that run one instance on every agent. Their instances may stay, and the task gets the
+    /// rest. See [`OfferDetails::used_on_every_agent`].
     pub whole_agents: bool,
     /// Running tasks of this framework that the waiting tasks replace. When a listed task ends, the master holds that
     /// task's resources back for this demand. Send the demand before you kill the listed tasks.
     pub replaces: Vec<TaskId>,
-    /// The `max_completion_time` of the tasks. With a time limit, the tasks may borrow resources that the master holds
-    /// back for another demand, until that demand can use them.
+    /// The time limit (`max_completion_time`) with which the scheduler will launch the tasks.
+    ///
+    /// The master may be holding resources back for another demand that cannot start yet. It lends such resources to
+    /// tasks with a time limit, if these tasks will end before the other demand can start.
     pub time_limit: Option<Duration>,
-    /// Reserves all matching agents for the framework during this period, whatever `resources` says. The framework's
-    /// principal needs the permission `operate`.
+    /// If this is set, the demand reserves whole agents for the framework during this period. The master then ignores
+    /// `resources`.
+    ///
+    /// The demand reserves every agent that [`Self::admits`] accepts. Only a framework with the permission `operate`
+    /// may set a period.
     pub period: Option<Unavailability>,
-    /// Limits the reservation in `period` to the agents in this [host list](lists_host). The default is all agents.
+    /// The agents that `period` reserves, as a [host list](lists_host) such as `n[01-16]`. The default is all agents.
+    /// Set this only together with `period`.
     pub hosts: Option<String>,
-    /// Whether the master offers the held-back resources even while they are too few for the demand. The scheduler can
-    /// then run smaller tasks on them in the meantime (backfill).
+    /// Whether the master offers the resources that it has collected for this demand before they are enough. The
+    /// scheduler can then run smaller tasks on them while it waits.
     pub offer_parts: bool,
-    /// Whether the scheduler is delaying these tasks on purpose. The master then collects no resources for the demand.
-    /// It only keeps holding back the resources of ended tasks for their replacements.
+    /// Whether the scheduler is delaying the launch of these tasks on purpose.
+    ///
+    /// The master then does not collect free resources for the demand. However, it still holds back the resources of
+    /// ended tasks that these tasks will replace.
     pub delayed: bool,
-    /// Whether these tasks are missing instances of a service. If so, `proffer status` reports a problem when other
-    /// frameworks hold the resources that the tasks need.
+    /// Whether the waiting tasks are instances that a service lacks.
+    ///
+    /// Within the framework's fair share, such a demand comes before other demands. Also, `proffer status` reports a
+    /// problem if other frameworks are using the resources that the tasks need.
     pub service: bool,
-    /// The user whose fair share the tasks count against. The master ignores this field unless the framework is one of
-    /// the cluster's own services.
+    /// The user for whom the tasks will run. The master counts the tasks in that user's share of the role.
+    ///
+    /// The master only trusts this field if the framework is one of the cluster's own servers, such as the batch
+    /// framework. It ignores the field for other frameworks.
     pub owner: Option<String>,
 }
 
@@ -135,13 +154,15 @@ pub struct SetDemands {
     pub releases_tasks: bool,
 }
 
-/// The master's request that a scheduler end a task soon, because another framework waits for the task's resources.
+/// A request from the master to a scheduler: end this task soon, because another framework is waiting for its
+/// resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ReleaseRequest {
     /// The task.
     pub task: TaskId,
-    /// The master kills the task after this time. If it is `None`, the master never kills the task for this request.
+    /// The time that the scheduler has to end the task. After that, the master kills the task. With `None`, the master
+    /// only asks, and does not kill the task.
     pub within: Option<Duration>,
 }
 
@@ -164,14 +185,14 @@ pub struct OfferDetails {
     pub executors: Vec<ExecutorId>,
     /// The parts of the offered resources that the master has held back for this framework.
     pub kept: Vec<KeptRoom>,
-    /// If this is set, each task on this offer needs a `max_completion_time` of at most this duration. The master sets
-    /// the limit when another demand is waiting for the same resources.
+    /// If this is set, the master only lends the offered resources, because another demand is waiting for them. Each
+    /// task on this offer then needs a `max_completion_time` of at most this duration.
     pub time_limit: Option<Duration>,
     /// Faults of the agent's machine that keep some tasks off the agent. The master rejects a task that one of these
     /// faults affects.
     pub conditions: Vec<crate::AgentCondition>,
-    /// Some apps run one instance on every agent. These are the resources that such instances use on this agent. A task
-    /// that needs a whole agent gets everything except these resources.
+    /// The resources on this agent that belong to apps with one instance on every agent, such as a log collector. A
+    /// task that needs the whole agent gets all resources except these.
     pub used_on_every_agent: Quantities,
 }
 

@@ -1,4 +1,4 @@
-//! Offers, the constraints on them, and the verdicts on accepting them.
+//! Offers of resources, and the types with which a framework asks for offers and learns the results of its launches.
 
 pub mod constraints;
 pub mod demand;

@@ -3,11 +3,13 @@
 use crate::{AgentId, AgentInfo, FrameworkId, OfferId, Resources, Role, agent::Unavailability};
 use std::{sync::Arc, time::Duration};
 
-/// An offer of resources on one agent. When a framework accepts the offer, the master checks the tasks against the
-/// resources that are free at that time.
+/// An offer of resources on one agent.
+///
+/// The master checks the resources again when the framework accepts the offer. It rejects a task that does not fit at
+/// that time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Offer {
-    /// The offer's id, unique across all epochs.
+    /// The offer's id. No other offer has the same id, not even an offer from an earlier or later leader.
     pub id: OfferId,
     /// The framework that gets the offer.
     pub framework: FrameworkId,

@@ -10,9 +10,12 @@ pub struct Rejection {
     /// The invalid field, as a path such as `operations[0].launch.tasks[2].resources`. It is empty if no field is at
     /// fault.
     pub field: String,
-    /// The reason with its numbers, as text for users.
+    /// The reason as text for users. It includes the relevant numbers, such as the needed and the available amounts.
     pub message: String,
-    /// The agent's free resources. This is only set if the operation was rejected for lack of free resources.
+    /// The resources that were left for the rejected task on its agent.
+    ///
+    /// Only a [`RejectionKind::Conflict`] can have this value. The master sets it if the task needs more resources than
+    /// are left, or more than its role may use.
     pub free: Option<Resources>,
 }
 
@@ -27,11 +30,13 @@ pub enum RejectionKind {
     Conflict,
     /// The agent is not connected. Wait for another offer.
     AgentGone,
-    /// The task was rejected because another part of the request was rejected. Either the request is all-or-nothing, or
-    /// this task was to run after a rejected task as its successor.
+    /// The task was rejected only because another task of the request was rejected.
+    ///
+    /// This happens in two cases. Either the request is all-or-nothing, or this task is a
+    /// [successor](crate::successors) that was to run after the rejected task.
     GangAborted,
-    /// The request dates from an earlier leader's term, and may or may not have been carried out. Reconcile the
-    /// request's tasks to find out.
+    /// The request was meant for an earlier leader, and that leader may or may not have carried it out. To find out,
+    /// reconcile the request's tasks, which asks the master for their states.
     OutcomeUnknown,
     /// The principal may not do this.
     Unauthorized,

@@ -1,5 +1,6 @@
-//! The text form of a `TaskControl` message, such as `control 7.1.0 2 limit=60 suspended`. Executors also use this form
-//! to store such messages.
+//! The text form of a `TaskControl` message. Executors also use this form to store such a message in a file.
+//!
+//! An example is `control 7.1.0 2 limit=60 suspended`. Here, `7.1.0` is the task's id, and `2` is the message's number.
 
 use crate::{
     TaskId,

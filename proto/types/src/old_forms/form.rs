@@ -1,4 +1,4 @@
-//! Reads and writes a single label or variable.
+//! Converts between one typed field and the label or environment variable that earlier releases used instead.
 
 use crate::Labels;
 use std::{
@@ -15,8 +15,8 @@ pub(super) struct Form {
     name: &'static str,
 }
 
-/// The error for a field whose value differs from its old form, the label or variable that earlier releases used
-/// instead.
+/// The error for a value that is given twice, with different contents: once in a typed field, and once in the label or
+/// variable that earlier releases used instead of that field.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("contradicts its old form, the {kind} {name}={text}; leave out the {kind}")]
 pub struct Contradiction {
@@ -47,8 +47,11 @@ impl Form {
         Self { field, kind: "variable", name }
     }
 
-    /// Returns the field's value. If the field is unset, the value comes from the label or variable in `texts`. Removes
-    /// that label or variable, unless `write` would spell its value differently.
+    /// Returns the value of the typed `field`. If `field` is `None`, the value comes from this label or variable in
+    /// `texts`. Fails if both are set and differ.
+    ///
+    /// This usually removes the label or variable from `texts`, because `write` can recreate it. A text that `write`
+    /// would not recreate exactly stays, such as `064` for the number 64.
     pub(super) fn read<T: Display + FromStr + PartialEq>(
         self,
         field: Option<T>,
@@ -59,16 +62,16 @@ impl Form {
         if field.is_some() && field != value {
             return Err(self.contradiction(text));
         }
-        // A text that contains a NUL stays in `texts`, so that the later validation of environment variables rejects
-        // it.
+        // An environment variable must not contain a NUL. Leave such a text in `texts`, so that the later check of the
+        // task's variables finds it and rejects the task.
         if !text.is_empty() && !text.contains('\0') && value.as_ref().is_some_and(|value| is_spelled(value, text)) {
             texts.remove(self.name);
         }
         Ok(value)
     }
 
-    /// Writes `value` into the label or variable. If the existing text already means this value, the text stays as it
-    /// is.
+    /// Sets this label or variable in `texts` to `value`. An existing text stays if it only spells the same value
+    /// differently, such as `064` for the number 64.
     pub(super) fn write(self, value: &dyn Value, texts: &mut Labels) {
         if !texts.get(self.name).is_some_and(|text| value.is_meant_by(text)) {
             texts.insert(self.name.to_owned(), value.to_string());

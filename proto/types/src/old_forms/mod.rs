@@ -1,8 +1,11 @@
-//! Translates between typed fields and their old forms. An old form is the label, environment variable or text in which
-//! earlier releases stored the same value.
+//! Translates between typed fields and their old forms.
 //!
-//! Messages and journals carry both the typed field and the old label or variable. The SDK's `TaskInfo` has only the
-//! labels and variables. New features get only a typed field.
+//! Earlier releases had no typed fields for some values, and put them into a label, an environment variable or a text
+//! message. That is the field's *old form*. For example, the old form of `TaskOptions::owner` is the label
+//! `proffer.owner`.
+//!
+//! Protocol messages and the agents' journals carry both forms, so that earlier releases can read them. The SDK's own
+//! `TaskInfo` type has only the old forms. A new feature gets only a typed field.
 
 mod control;
 mod form;

@@ -1,5 +1,7 @@
-//! The labels in which earlier releases sent some fields of a status update. The current release also holds these
-//! values in labels in memory, because the SDK exports [`TaskStatus`], so that struct cannot gain fields.
+//! The fields of a status update that earlier releases sent as labels.
+//!
+//! In memory, the current release still keeps these values in the labels of [`TaskStatus`]. The SDK exports that
+//! struct, so a new field would break the code of users.
 
 use super::form::{Contradiction, Form};
 use crate::{
@@ -28,8 +30,11 @@ pub fn merge_node_failure(why: String, labels: &mut Labels) -> Result<(), Contra
 }
 
 impl TaskStatus {
-    /// Why the agent's prolog or epilog, the script that runs before or after a job, has failed. A job can choose its
-    /// exit code and influence the message, but cannot influence this value.
+    /// If the agent's prolog or epilog has failed, returns the reason. These are the scripts that the agent runs before
+    /// and after a job.
+    ///
+    /// Use this value to decide whether the machine is at fault. A job can fake its exit code and influence the
+    /// update's message, but it cannot influence this value.
     #[must_use]
     pub fn node_failure(&self) -> Option<&str> {
         self.labels.get(NODE_FAILURE).map(String::as_str)

@@ -1,8 +1,14 @@
-//! The old forms of a task's options: the labels and environment variables that earlier releases used instead.
+//! The old forms of a task's options. These are the labels and environment variables that earlier releases used instead
+//! of [`TaskOptions`].
 //!
-//! Reading a task moves each such label or variable into its option, and writing the task adds it again. In two cases,
-//! the label or variable stays and is passed on unchanged. A value with an unusual spelling stays, and also sets the
-//! option. A malformed value stays, sets no option, and causes an error where the option is used.
+//! When a task is read, each such label or variable is removed, and sets its option. When the task is written, the
+//! label or variable is added again.
+//!
+//! Some texts could not be recreated in this way, so they stay in the task unchanged:
+//!
+//! - A text with an unusual spelling, such as `064` for 64, stays and also sets the option.
+//! - A malformed text stays and sets no option. For the limits, the IPC namespace and the kept output, the accessor in
+//!   `TaskInfo` then returns an error.
 
 use super::form::{Contradiction, Form, Value};
 use crate::{
@@ -17,10 +23,12 @@ use crate::{
 };
 use std::{fmt, str::FromStr};
 
-/// Agents of release 0.3 treat a task with this shell line as [`JobStart::Supervisor`].
+/// The shell line of a task whose `job_start` is [`JobStart::Supervisor`]. Agents of release 0.3 do not know that
+/// option, and recognise such a task by this line.
 pub const SUPERVISOR_LINE: &str = "exec \"$PROFFER_PROGRAM\" job-supervisor";
 
-/// Agents of release 0.3 treat a task whose shell line starts with this text as [`JobStart::Redirected`].
+/// The start of the shell line of a task whose `job_start` is [`JobStart::Redirected`]. Agents of release 0.3 do not
+/// know that option, and recognise such a task by this text.
 pub const REDIRECTION_COMMENT: &str = "# job-output ";
 
 const OWNER: Form = Form::label("owner", OWNER_LABEL);
@@ -39,13 +47,15 @@ const USAGE: Form = Form::variable("report_usage", REPORT_USAGE);
 const IPC: Form = Form::variable("private_ipc", PRIVATE_IPC);
 const KEPT_OUTPUT: Form = Form::variable("keep_output_mib", KEEP_OUTPUT);
 
-/// Returns the options that a task's labels and variables express, and removes these labels and variables.
+/// Builds a task's options from the labels and variables that earlier releases used for them. Like [`merge`], it
+/// removes the labels and variables that can be recreated from the options.
 pub fn take(labels: &mut Labels, variables: &mut Labels) -> TaskOptions {
-    // `merge` cannot fail here, because no option is set that a label or variable could contradict.
+    // `merge` only fails if a label or variable contradicts an option that is set. No option is set here.
     merge(TaskOptions::default(), labels, variables).unwrap_or_default()
 }
 
-/// Moves the options in a task's labels and variables into `fields`, and returns the result.
+/// Returns `fields`, completed with the options that a task has as labels or environment variables. Removes each of
+/// these labels and variables that can be recreated from its option.
 ///
 /// # Errors
 /// An option is set in `fields`, and its label or variable has a different value.
@@ -56,8 +66,8 @@ pub fn merge(fields: TaskOptions, labels: &mut Labels, variables: &mut Labels) -
         owner: OWNER.read(fields.owner, labels)?,
         app_id: APP.read(fields.app_id, labels)?,
         job_id,
-        // The labels for job details lack the prefix `proffer.`, so a task that is not a job may use the same names for
-        // its own purposes. Only read these labels for jobs.
+        // Only read the labels for job details if the task is a job. Their names, such as `job_index`, lack the prefix
+        // `proffer.`, so other tasks may use the same names for something else.
         job_details: if job_id.is_some() { merge_details(fields.job_details, labels)? } else { None },
         successor_of: SUCCESSOR.read(fields.successor_of, labels)?,
         limits: RESOURCE_LIMITS.read(limits, labels)?.unwrap_or_default(),
@@ -100,13 +110,13 @@ pub fn add_labels(options: &TaskOptions, labels: &mut Labels) {
     for_each_label(options, &mut |form, value| form.write(value, labels));
 }
 
-/// Adds the environment variables with which earlier releases expressed these options. If the task has inherited such a
-/// variable with a different value, that value is overwritten.
+/// Adds the environment variables that earlier releases used for these options. If `variables` already has one of them
+/// with a different value, the option's value replaces that value.
 pub fn add_variables(options: &TaskOptions, variables: &mut Labels) {
     for_each_variable(options, &mut |form, value| form.write(value, variables));
 }
 
-/// The estimated size, in bytes, of the labels and variables that repeat these options for earlier releases.
+/// Estimates how many bytes [`add_labels`] and [`add_variables`] add to a task with these options.
 #[must_use]
 pub fn weight(options: &TaskOptions) -> usize {
     let mut bytes = 0;
@@ -169,7 +179,7 @@ pub fn keep_output_mib(variables: &Labels) -> Result<Option<u32>, InvalidOutputL
     variables.get(KEEP_OUTPUT).map(|text| output::parse_limit(text)).transpose()
 }
 
-/// The value of a boolean option that is on. For an option that is off, no label or variable is written.
+/// Stands for a boolean option that is true, and is written as `1`. An option that is false has no label or variable.
 #[derive(PartialEq)]
 struct On;
 

@@ -1,10 +1,11 @@
 //! Capabilities are the optional parts of the protocol that a process understands. A process checks the capabilities of
 //! its peer, and never compares version numbers.
 
-/// An optional part of the protocol. Processes of release 0.3 list no capabilities.
+/// An optional part of the protocol. Release 0.3 did not have capabilities yet, so its processes send an empty list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Capability {
-    /// The process understands a typed [`crate::control::TaskControl`].
+    /// The process understands [`crate::control::TaskControl`] as a protocol message. Other processes only understand
+    /// its older text form.
     TaskControl,
     /// A master holds back resources for the waiting tasks that schedulers describe in [`crate::demand::Demand`]s.
     Demands,
@@ -18,10 +19,13 @@ pub enum Capability {
     PrivateTmp,
     /// An agent answers whether its machine knows a Unix user.
     UserLookups,
-    /// An agent shuts a custom executor down on request. It also replaces an idle custom executor if a launch describes
-    /// that executor differently.
+    /// An agent shuts a custom executor down on request.
+    ///
+    /// The agent also handles a launch that has a new description for an existing executor. If that executor has no
+    /// tasks, the agent replaces it.
     ExecutorShutdown,
-    /// The built-in executor applies a task's [`crate::Login`].
+    /// The built-in executor runs a task with the group and the umask of the user who submitted it. See
+    /// [`crate::Login`].
     Logins,
     /// A master supports named frameworks, including standby schedulers and stored state. It also destroys volumes on
     /// request.
@@ -56,7 +60,8 @@ impl Capabilities {
     /// The capabilities of this release's masters.
     pub const MASTER: Self =
         Self(0).with(Capability::TaskControl).with(Capability::Demands).with(Capability::NamedFrameworks);
-    /// The capabilities that this release's agents have on every machine.
+    /// The capabilities that every agent of this release has. An agent adds `SwitchesUsers` and `PrivateTmp` if it has
+    /// the necessary privileges on its machine.
     pub const AGENT: Self = Self(0)
         .with(Capability::TaskControl)
         .with(Capability::VolumeTransfers)

@@ -3,5 +3,6 @@
 /// The maximum number of bytes of input or output in one message.
 pub const CHUNK_BYTES: usize = 64 << 10;
 
-/// The maximum number of input bytes that a client may have sent but the command has not read yet.
+/// How many bytes of input a client may send ahead. Once this many bytes are waiting for the command to read them, the
+/// client must stop sending.
 pub const INPUT_BYTES_AHEAD: usize = 1 << 20;

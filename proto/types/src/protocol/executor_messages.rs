@@ -27,8 +27,9 @@ impl FromExecutor {
             Self::Subscribe(mut subscription) => {
                 let mut parts = batches(std::mem::take(&mut subscription.unacknowledged), BATCH_MAX).into_iter();
                 subscription.unacknowledged = parts.next().unwrap_or_default();
-                // A task's terminal update may have moved to a later message. List such a task as running, because the
-                // agent would launch a task again that the subscription does not mention.
+                // The agent launches a task again if the subscription does not mention that task. An ended task is
+                // normally mentioned by its terminal update, but that update may now be in a later message. So add such
+                // a task to `tasks`, as if it were still running.
                 let later = parts.as_slice().iter().flatten().map(|update| &update.status);
                 let ended = later.filter(|status| status.state.is_terminal());
                 subscription.tasks.extend(ended.map(|status| status.task.clone()));
@@ -47,7 +48,8 @@ pub struct Subscription {
     pub framework: FrameworkId,
     /// The executor's id.
     pub executor: ExecutorId,
-    /// The secret that proves that the agent has started this executor.
+    /// The secret that the agent gave the executor when it started the executor. It proves to the agent that this is
+    /// the right process.
     pub token: String,
     /// The executor's tasks that have not ended.
     pub tasks: Vec<TaskId>,
@@ -64,7 +66,8 @@ pub struct Subscription {
 pub struct NumberedStatus {
     /// The update's number. The updates of each task are numbered from 1.
     pub number: u64,
-    /// The update. The agent fills in its sequence, source, agent and executor.
+    /// The update. The executor need not set the fields `sequence`, `source`, `agent` and `executor`, because the agent
+    /// sets them.
     pub status: TaskStatus,
 }
 
@@ -100,12 +103,14 @@ pub enum ToExecutor {
     Message(Vec<u8>),
     /// Change a running task. The agent only sends this to executors with the capability `TaskControl`.
     ControlTask(TaskControl),
-    /// Kill all tasks without draining them, and then exit.
+    /// Kill all tasks, and then exit. Send SIGTERM at once, even if a task's kill policy has a
+    /// [drain time](KillPolicy::drain).
     Shutdown {
         /// The time between SIGTERM and SIGKILL. If it is `None`, each task's own grace period applies.
         grace: Option<Duration>,
     },
-    /// The framework was removed, so kill all tasks and exit. A custom executor may also delete its data.
+    /// The framework was removed, so kill all tasks and exit. A custom executor may also delete any data that it has
+    /// stored for the framework.
     FrameworkRemoved,
 }
 
@@ -118,9 +123,11 @@ pub struct TaskLaunch {
     pub sandbox: PathBuf,
     /// The Unix user that runs the task, unless the task's command names another user.
     pub user: Option<String>,
-    /// Whether an earlier process of this executor may have received the task. If so, the executor adopts the task if
-    /// it is still running, and otherwise reports its end. The executor must never start such a task.
+    /// Whether the executor has restarted, and its earlier process may already have received this task.
+    ///
+    /// If so, the executor must not start the task. If the task is still running, the executor takes it over.
+    /// Otherwise, the executor reports that the task has ended.
     pub adopt: bool,
-    /// The GPUs that the agent has assigned to the task. Agents of the first release leave this empty.
+    /// The GPUs that the agent has assigned to the task. Agents of Proffer's first release never set this field.
     pub gpus: Vec<GpuDevice>,
 }

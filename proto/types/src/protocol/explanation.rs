@@ -16,7 +16,7 @@ pub struct Explanation {
 pub struct ReasonLine {
     /// The reason's code, on which programs can branch.
     pub code: Cow<'static, str>,
-    /// The reason with its numbers, as text for users.
+    /// The reason as text for users, including the relevant numbers.
     pub message: String,
     /// The number of agents to which the reason applies, or 0 if the reason is not about agents.
     pub agents: u32,

@@ -31,10 +31,12 @@ pub enum FileAction {
     Follow,
 }
 
-/// A master's request that an agent open a separate stream, over which the agent answers a file request.
+/// Asks an agent for files of a sandbox. The agent opens a new stream to the master, and sends its answer on that
+/// stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OpenData {
-    /// The token that the agent sends back as the first message of the stream.
+    /// The agent sends this token as the first message of the new stream. The token tells the master which request the
+    /// stream answers.
     pub token: String,
     /// The file request that the stream answers.
     pub request: FileRequest,

@@ -9,11 +9,13 @@ use crate::{
 };
 use std::{sync::Arc, time::Duration};
 
-/// The master's own reason for a kill. The agent puts it into the task's updates, because the master may no longer know
-/// it when they arrive.
+/// Why the master kills a task that the scheduler has not asked it to kill.
+///
+/// The agent copies the cause into the task's status updates. The master cannot add the cause itself, because it may no
+/// longer know the cause when these updates arrive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KillCause {
-    /// Another role needs the resources for its guarantee.
+    /// The task uses resources that are needed to fulfil the guarantee of another role.
     Reclaim,
     /// The agent is being drained.
     Drain,
@@ -73,7 +75,8 @@ pub struct PastTask {
     pub resources: Resources,
     /// The task's terminal update.
     pub latest: TaskStatus,
-    /// The options that name the task's owner, app and job, so that the owner can still read the task's files.
+    /// The task's owner, app and job. All other options are unset. These three decide who may read the files of the
+    /// ended task.
     pub options: TaskOptions,
 }
 
@@ -104,7 +107,8 @@ impl PastTask {
     }
 }
 
-/// A master sends a ping with this number to tell an agent that it is still reading the agent's large registration.
+/// The number of a special ping. Reading a large registration takes time, and the master sends this ping meanwhile to
+/// show the agent that the master is still alive.
 pub const REGISTRATION_PING: u64 = 0;
 
 /// An agent's description, tasks and executors. The agent sends these each time it connects to a master.
@@ -116,7 +120,8 @@ pub struct Registration {
     pub cluster: Option<ClusterId>,
     /// The agent's description.
     pub info: AgentInfo,
-    /// The highest epoch that the agent has seen.
+    /// The highest [`Epoch`] that the agent has seen from any master. If the receiving master has a lower epoch, it is
+    /// no longer the leader.
     pub epoch: Epoch,
     /// The agent's tasks that have not ended, or that have unacknowledged updates.
     pub tasks: Vec<AgentTask>,
@@ -126,14 +131,17 @@ pub struct Registration {
     pub task_format: u32,
     /// The optional parts of the protocol that the agent understands.
     pub capabilities: Capabilities,
-    /// The resources of recently ended tasks that the master should still hold back for replacement tasks.
+    /// The resources of tasks that have recently ended with [`TaskOptions::keep_place`]. The agent reports them so that
+    /// a newly elected master also holds them back for replacement tasks.
     pub places: Vec<KeptPlace>,
     /// The persistent volumes on the agent's disk.
     pub volumes: Vec<VolumeInfo>,
     /// All current conditions of the agent's machine.
     pub conditions: Vec<AgentCondition>,
-    /// Identifies the machine's current boot. With this, the master can tell the agent apart from another machine that
-    /// runs on a copy of the agent's disk.
+    /// Identifies the machine's current boot.
+    ///
+    /// If an agent's disk is copied to another machine, both machines register with the same agent id. The master tells
+    /// them apart by this field.
     pub boot: Boot,
 }
 
@@ -142,13 +150,15 @@ pub struct Registration {
 pub struct Boot {
     /// The kernel's boot id, or empty if it is unknown.
     pub id: String,
-    /// Whether a master has refused this agent because it took the agent for a copy of another machine. The agent
-    /// reports the refusal, because a newly elected master would not know of it.
+    /// Whether a master has already refused this agent with [`RefusedReason::Copy`], because another machine uses the
+    /// same agent id.
+    ///
+    /// The agent reports this itself, because a newly elected master would not know of that refusal.
     pub was_refused_as_copy: bool,
 }
 
-/// The resources of an ended task, which the master holds back for a replacement task. A task requests this with
-/// [`TaskOptions::keep_place`].
+/// The resources of an ended task. The master holds them back, so that a replacement task can use them. A framework
+/// requests this with [`TaskOptions::keep_place`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeptPlace {
     /// The ended task.
@@ -185,7 +195,7 @@ pub struct AgentExecutor {
     pub framework: FrameworkId,
     /// The executor's description. The built-in executor claims no resources for itself.
     pub info: ExecutorInfo,
-    /// The role for which the executor's resources were offered.
+    /// The role of the offer from which the executor got its resources.
     pub role: Role,
 }
 
@@ -236,11 +246,13 @@ pub enum ToAgent {
         tasks: Vec<crate::TaskId>,
         /// How long the tasks get to stop.
         policy: KillPolicy,
-        /// The longest time that stopping one task may take. It caps the sum of the drain time and the grace period,
-        /// and overrides all other settings. If a custom executor has not stopped the tasks in that time, the agent
-        /// kills the executor together with all of the executor's tasks.
+        /// The longest time that stopping one task may take. It limits the sum of the two times in the [`KillPolicy`],
+        /// and overrides the settings of the task and the agent.
+        ///
+        /// If a custom executor has not stopped the tasks shortly after that time, the agent kills the executor. This
+        /// also ends all other tasks of that executor.
         max_grace: Option<Duration>,
-        /// Why the master kills the tasks, if it does so for a reason of its own.
+        /// Set if the master itself has decided on the kill, for a drain or for another role's guarantee.
         cause: Option<KillCause>,
     },
     /// Acknowledges status updates. For each listed task, the agent need not resend the updates up to the given number.
@@ -279,7 +291,8 @@ pub struct AgentLaunch {
 /// Why an agent is not admitted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RefusedReason {
-    /// The agent belongs to another cluster than the master. The agent keeps its tasks running, and tries again.
+    /// The agent and the master belong to different clusters. The agent keeps its tasks running, and tries to register
+    /// again.
     WrongCluster,
     /// An operator has marked the agent as GONE. The agent stops its tasks, and the agent's id cannot be used again.
     Gone,

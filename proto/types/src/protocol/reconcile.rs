@@ -8,8 +8,11 @@ use std::time::Duration;
 pub struct Query {
     /// The task.
     pub task: TaskId,
-    /// The agent on which the scheduler expects the task. This helps the master to decide whether a task that it does
-    /// not know is GONE or UNKNOWN.
+    /// The agent on which the scheduler expects the task.
+    ///
+    /// This matters if the master does not know the task. The master then answers from the state of this agent, for
+    /// example with GONE if the agent is connected. Without an agent, the only state that the master can give is
+    /// UNKNOWN.
     pub agent: Option<AgentId>,
 }
 

@@ -19,9 +19,9 @@ pub enum Refusal {
     /// Another scheduler of the framework has taken over.
     #[error("{}", superseded(*.current, *.given))]
     Superseded {
-        /// The incarnation of the registered scheduler.
+        /// The [incarnation number](crate::scheduling::Subscribe::incarnation) of the scheduler that is now in charge.
         current: u64,
-        /// The incarnation of the refused scheduler.
+        /// The [incarnation number](crate::scheduling::Subscribe::incarnation) of the scheduler that was refused.
         given: u64,
     },
     /// The framework was removed, or its id was never issued.
@@ -49,13 +49,14 @@ pub enum Refusal {
     Ambiguous(String),
 }
 
-/// The end of a message that marks a conflict as temporary. This text is a fixed part of the protocol, because
-/// [`Refusal`] cannot get another field, and because masters and command-line tools older than release 0.6 use the same
-/// words.
+/// A [`Refusal::Conflict`] is temporary if its message ends with this text.
+///
+/// Do not change the text, because masters and command-line tools older than release 0.6 use the same words. A separate
+/// field is not possible: the SDK exports `Refusal`, so a new field would break the code of users.
 const TEMPORARY_MARK: &str = "; try again later";
 
 impl Refusal {
-    /// A conflict that is expected to end by itself.
+    /// Creates a `Conflict` that is expected to end by itself, so that the caller should try again later.
     #[doc(hidden)]
     #[must_use]
     pub fn temporary(cause: impl std::fmt::Display) -> Self {

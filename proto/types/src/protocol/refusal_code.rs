@@ -30,17 +30,17 @@ pub enum RefusalCode {
     UnknownRoute,
     /// The object's state does not allow the request.
     Conflict,
-    /// A deployment is changing the object.
+    /// The request would change an object, such as an app, that a running deployment is already changing.
     Locked,
     /// The object's state does not allow the request now, but will change by itself.
     Busy,
     /// The caller has exceeded one of the limits that apply to it.
     RateLimited,
-    /// No leader has received the request.
+    /// The request has not reached a leader, so it has had no effect.
     Unavailable,
     /// The leader's answer was lost, so the request may have taken effect.
     OutcomeUnknown,
-    /// The server has failed for another reason.
+    /// The server has failed, and none of the other codes describes the failure.
     Failed,
     /// A server of a later release has sent a code that this release does not know. No server sends `Unknown` itself.
     Unknown,

@@ -17,8 +17,10 @@ pub enum SchedulerEvent {
     /// The keys and values that the master stores for the named framework. This event comes once, directly before the
     /// first `Subscribed`.
     StoredState(Entries),
-    /// Reconciliation is complete: the master has answered for every task that the scheduler has asked about. This
-    /// covers all queries since the last subscription that was not resumed.
+    /// Reconciliation is complete: the master has answered for every task that the scheduler has asked about.
+    ///
+    /// The SDK starts to wait for these answers when a new session begins. A subscription that only resumes the
+    /// previous session does not start a new wait.
     Reconciled,
     /// The scheduler is subscribed.
     Subscribed {
@@ -27,8 +29,8 @@ pub enum SchedulerEvent {
         /// Whether this subscription resumes an earlier one. If it does not, all earlier offers were rescinded.
         resumed: bool,
     },
-    /// The subscription broke, or no master answers. This event comes at once, and repeats until the scheduler is
-    /// subscribed.
+    /// The subscription broke, or no master answers. The SDK delivers this event as soon as it notices the failure. It
+    /// repeats the event from time to time until the scheduler is subscribed again.
     Disconnected {
         /// The reason.
         message: String,
@@ -41,7 +43,10 @@ pub enum SchedulerEvent {
     Rescinded(Vec<OfferId>),
     /// A status update. The updates of each task arrive in order.
     Update(TaskStatus),
-    /// A task was not launched, or the cluster has no record of the task's launch.
+    /// A task was not launched.
+    ///
+    /// Either the SDK or the master has rejected the task, or the leader changed during the launch and the new leader
+    /// does not know the task.
     Rejected {
         /// The task.
         task: TaskId,
@@ -71,8 +76,8 @@ pub enum SchedulerEvent {
     /// All tasks that the master currently asks the scheduler to end. This list replaces the list of the previous
     /// `Release` event.
     Release(Vec<ReleaseRequest>),
-    /// The current master is of an earlier release that does not support demands, so it does not hold back resources
-    /// for waiting tasks.
+    /// The current master is too old to support [demands](crate::demand::Demand). It therefore does not hold resources
+    /// back for the scheduler's waiting tasks.
     DemandsUnsupported,
     /// A call was refused as a whole.
     Refused {

@@ -31,8 +31,11 @@ pub struct Subscribe {
     /// refuses a scheduler whose number is lower than that of the registered scheduler. A scheduler with a higher
     /// number takes over. If the numbers are equal, the scheduler that subscribes later takes over.
     pub incarnation: u64,
-    /// Tells apart schedulers that have the same incarnation number. Without this id, the master tells such schedulers
-    /// apart by the session that they resume.
+    /// An id that the scheduler chooses when it starts.
+    ///
+    /// If a subscription has the same `incarnation` as the previous one, the master uses this id to decide whether the
+    /// same scheduler has reconnected. Without the id, it is only the same scheduler if `resume` names the framework's
+    /// latest session.
     pub scheduler: Option<SchedulerId>,
     /// The cluster that has issued the framework's id.
     pub cluster: Option<ClusterId>,
@@ -42,14 +45,18 @@ pub struct Subscribe {
     pub resume: Option<Resume>,
     /// What happens to the framework's tasks when their agent drains.
     pub drain_policy: DrainPolicy,
-    /// Whether the scheduler also wants offers that are smaller than the master's minimum offer size.
+    /// Whether the scheduler also wants very small offers, such as only the ports of a full agent. By default, the
+    /// master makes no offers below a minimum of CPUs or memory.
     pub small_offers: bool,
-    /// Whether the master should keep resources that any scheduler has reserved out of this framework's offers.
+    /// If this is true, the framework's offers do not include reservations that schedulers have made. They still
+    /// include reservations that operators have made.
     pub skips_reservations: bool,
     /// Whether this is a named framework, which the master finds or creates by its name.
     pub by_name: bool,
-    /// The latest version of the framework's stored state that the scheduler has read or written. This is `None` if the
-    /// scheduler has never been the active one.
+    /// For a named framework, the latest version of its stored state that this scheduler has read or written.
+    ///
+    /// This is `None` if the scheduler has never been the framework's active scheduler. The master then sends the whole
+    /// state when the scheduler becomes active.
     pub state_version: Option<u64>,
 }
 
@@ -60,11 +67,12 @@ pub struct Wants {
     pub suppressed: Vec<Role>,
     /// The offer constraints of each role. A role without an entry takes all offers.
     pub constraints: BTreeMap<Role, OfferConstraints>,
-    /// How many offers and updates the scheduler can take at a time.
+    /// The limits on the scheduler's unanswered offers and unacknowledged status updates.
     pub credit: Credit,
 }
 
-/// How many offers and updates a scheduler can take at a time.
+/// Limits how many offers and status updates a scheduler has to handle at a time. At a limit, the master sends no more
+/// until the scheduler has answered offers or acknowledged updates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Credit {
     /// The maximum number of outstanding offers.
@@ -304,8 +312,10 @@ pub struct Accept {
     pub acceptances: Vec<Acceptance>,
     /// Whether the master rejects all tasks of the call if it rejects any one of them.
     pub all_or_nothing: bool,
-    /// The positions of the malformed tasks that were left out when the call was decoded. These tasks count as
-    /// rejected. The code that decoded the call adds the verdicts for these tasks to the answer.
+    /// The positions of the tasks that could not be decoded because they were malformed.
+    ///
+    /// These tasks are missing from `acceptances`, and the master treats them as rejected. The master's reply has no
+    /// verdicts for them, so the code that decoded the call must add these verdicts.
     pub malformed: BTreeSet<TaskPosition>,
 }
 
@@ -336,7 +346,8 @@ pub struct Acceptance {
     pub offers: Vec<OfferId>,
     /// The launches, in order. An empty list declines the offers.
     pub launches: Vec<Launch>,
-    /// The filters for the resources that the launches leave unused.
+    /// The offered resources that the launches leave unused are declined. This says how long the master waits before it
+    /// offers them to the framework again.
     pub filters: Filters,
 }
 
@@ -356,7 +367,8 @@ pub enum Subject {
     },
 }
 
-/// The maximum number of tasks in one `Accept`. With more tasks, the answer would not fit into a message.
+/// The maximum number of tasks in one `Accept`. The reply has a verdict for each task, and with more tasks it would not
+/// fit into a message.
 pub const ACCEPT_TASKS_MAX: usize = 5000;
 
 /// The maximum size of one `Accept` in bytes, as [`crate::weight`] estimates the size. This is well below the limit of
@@ -368,7 +380,7 @@ pub const ACCEPT_BYTES_MAX: usize = 3 * 1024 * 1024;
 pub enum Reply {
     /// Answers `Accept` with one verdict for each task, in order.
     Verdicts(Vec<TaskVerdict>),
-    /// Answers `Decline` with the number of offers that were still outstanding.
+    /// Answers `Decline`. The value says how many of the declined offers were still valid.
     Declined(u32),
     /// Answers `Reconcile` with an entry for each task in the query. Also answers `Kill`, with an entry for each task
     /// that the master does not know.

@@ -2,21 +2,25 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
-/// The maximum size of one framework's state, in bytes. A write of the whole state fits into one request.
+/// The maximum size of one framework's state, in bytes. The limit is low enough that a scheduler can write its whole
+/// state in one request.
 pub const STATE_BYTES_MAX: u64 = 3 << 20;
 
 /// The maximum length of a key, in bytes.
 pub const KEY_BYTES_MAX: usize = 256;
 
-/// The maximum size of a value, in bytes. A large write is split into parts, and each part may end with one value of
-/// this size. Such a part must still fit into a message, and into an entry of the registry's log.
+/// The maximum size of a value, in bytes.
+///
+/// [`Changes::into_parts`] splits a large write into parts, but never splits a value. A part that is nearly full can
+/// therefore grow by one value of this size. It must then still fit into one message, and into one entry of the
+/// masters' stored log.
 pub const VALUE_BYTES_MAX: usize = 512 << 10;
 
 /// [`Changes::into_parts`] starts a new part once the current part has this many bytes.
 const PART_BYTES: u64 = 128 << 10;
 
-/// The overhead in bytes that is added to the size of each entry's key and value. Because of this overhead, the limit
-/// on the state's size also limits the number of entries.
+/// Each entry counts as this many bytes more than its key and value. Tiny entries therefore also use up
+/// [`STATE_BYTES_MAX`], which limits the number of entries.
 const ENTRY_BYTES: u64 = 32;
 
 /// How often the active scheduler of a named framework must make a call.
@@ -73,7 +77,8 @@ impl Entries {
         &self.values
     }
 
-    /// The size that counts towards [`STATE_BYTES_MAX`].
+    /// The size of the state in bytes, which [`STATE_BYTES_MAX`] limits. It includes all keys and values, and a fixed
+    /// overhead for each entry.
     #[must_use]
     pub const fn bytes(&self) -> u64 {
         self.bytes

@@ -88,8 +88,8 @@ impl Weigh for crate::demand::OfferDetails {
 
 impl Weigh for Offer {
     fn weight(&self) -> usize {
-        // An offer includes the agent's total resources. These have no reservations or volumes, so count each of them
-        // as `TOTAL` bytes instead of `RESOURCE` bytes.
+        // An offer includes the agent's total resources. `weight` counts `RESOURCE` bytes for each entry, but the
+        // totals are sent without reservations and volumes, and only need `TOTAL` bytes. So subtract the difference.
         let totals = self.agent_info.resources.weight() - (RESOURCE - TOTAL) * self.agent_info.resources.iter().len();
         4 * BASE + self.agent_info.weight() + totals + self.resources.weight()
     }
@@ -274,7 +274,8 @@ impl Weigh for Labels {
     }
 }
 
-/// Splits a list into batches with an estimated size of at most `max`. A larger item gets a batch of its own.
+/// Splits a list into batches, each with an estimated size of at most `max` bytes. If a single item is larger than
+/// `max`, it gets a batch of its own.
 pub fn batches<T: Weigh>(items: impl IntoIterator<Item = T>, max: usize) -> Vec<Vec<T>> {
     batches_by(items, max, Weigh::weight)
 }

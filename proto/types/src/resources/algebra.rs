@@ -10,7 +10,8 @@ use crate::Role;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("needs {needed}, has {available}")]
 pub struct Insufficient {
-    /// The requested amount of the first resource of which too little is available.
+    /// The resource that is short, with the amount that was requested. If several resources are short, this is the
+    /// first one.
     pub needed: Resources,
     /// The available amount of that resource, as text.
     pub available: String,
@@ -91,8 +92,11 @@ impl Resources {
         Self(self.0.iter().filter(|resource| resource.kind.reservation.is_none()).cloned().collect())
     }
 
-    /// Returns these resources in the form in which the agent has registered them. This removes the marks of persistent
-    /// volumes and dynamic reservations, because only the master tracks those. The amounts stay the same.
+    /// Returns these resources as an agent lists them when it registers with the master. The amounts stay the same.
+    ///
+    /// An agent's list does not show persistent volumes and dynamic reservations, because the master adds those later.
+    /// So a volume becomes plain disk space, and dynamically reserved cpus become unreserved cpus. Static reservations
+    /// stay.
     #[must_use]
     pub fn as_registered(&self) -> Self {
         let is_registered = |kind: &Kind| {

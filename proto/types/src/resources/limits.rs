@@ -1,5 +1,7 @@
-//! Upper bounds on resources, by resource name. A bound of zero differs from a missing bound, whereas [`Quantities`]
-//! treats zero and missing alike.
+//! Upper bounds on resources, by resource name.
+//!
+//! [`Quantities`] cannot hold such bounds, because it treats a missing amount as zero. Here, the two differ: a bound of
+//! zero allows nothing, and a missing bound allows any amount.
 
 use super::{Quantities, ResourceName, Scalar};
 use std::fmt;

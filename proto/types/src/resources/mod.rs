@@ -155,8 +155,10 @@ impl Kind {
         Self { name, reservation: None, volume: None, revocable: false }
     }
 
-    /// Returns this kind in the form in which the agent has registered it. This removes any persistent volume and any
-    /// dynamic reservation, because only the master tracks those.
+    /// Returns this kind without its persistent volume and its dynamic reservation. A static reservation stays.
+    ///
+    /// The result is the kind that the agent listed when it registered with the master. The master adds volumes and
+    /// dynamic reservations later.
     #[must_use]
     pub fn as_registered(&self) -> Self {
         let reservation = self.reservation.clone().filter(|reservation| reservation.id.is_none());

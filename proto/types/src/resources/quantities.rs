@@ -84,8 +84,11 @@ impl Quantities {
         self.combine(resources, is_unreserved, Scalar::saturating_sub);
     }
 
-    /// Calls `combine` to update each amount with the scalar of the same name in `resources`. `counts` selects the
-    /// resources to use. It must select all unreserved resources, because the fast path for those never calls it.
+    /// For each scalar in `resources`, replaces the amount of the same name by `combine(amount, scalar)`. Skips the
+    /// resources for which `counts` returns false.
+    ///
+    /// `counts` must return true for every unreserved resource. If `resources` has cached sums, all of its entries are
+    /// unreserved, and this function uses the sums without calling `counts`.
     #[inline]
     fn combine(
         &mut self,

@@ -44,8 +44,10 @@ impl Ranges {
 }
 
 impl ResourceName {
-    /// Returns an explanation if this amount of the resource must be a mistake. For example, a client that sends MiB in
-    /// a field that expects thousandths of a MiB ends up asking for less than 1 MiB.
+    /// If this amount is so implausible that it must be a mistake, returns an explanation for the user.
+    ///
+    /// For example, the protocol expects memory in thousandths of a MiB. A client that sends 512 and means 512 MiB asks
+    /// for only 0.512 MiB.
     #[must_use]
     pub fn mistaken(&self, amount: Scalar) -> Option<String> {
         let milli = amount.milli();
@@ -63,7 +65,8 @@ impl ResourceName {
 }
 
 impl Resources {
-    /// Returns an explanation for the first amount that must be a mistake. See [`ResourceName::mistaken`].
+    /// Checks each amount with [`ResourceName::mistaken`], and returns the explanation for the first implausible
+    /// amount.
     #[must_use]
     pub fn mistaken(&self) -> Option<String> {
         self.iter().find_map(|resource| match resource.value {

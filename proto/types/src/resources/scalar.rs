@@ -7,7 +7,8 @@ use std::{
     str::FromStr,
 };
 
-/// A non-negative amount in thousandths, as in Mesos, where 0.1 + 0.2 is 0.3.
+/// A non-negative amount with three decimals, as in Mesos. It is stored as a whole number of thousandths, so 0.1 + 0.2
+/// is exactly 0.3.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Scalar(u64);
 

@@ -8,8 +8,10 @@ use std::{
     sync::Arc,
 };
 
-/// A list of resources that is copied on write. This saves copies, because the same resources often appear in an
-/// agent's accounting, an offer, an event and a filter.
+/// A list of resources whose clones share their memory until one of them is changed.
+///
+/// Cheap clones matter because the master often has the same resources in several places, such as an agent's free
+/// resources, an offer, and the event that carries the offer.
 #[derive(Clone, Default)]
 pub(super) struct Shared(Option<Arc<List>>);
 

@@ -1,5 +1,7 @@
-//! Cached sums for a list of resources that are all predefined and unreserved. Every offer and every task changes many
-//! totals. With the cached sums, updating a total needs no pass over the list.
+//! Cached sums for the most common kind of resource list, which has no reservations and no custom resources.
+//!
+//! The master adds the resources of every offer and every task to many totals. With the cached sums, it need not walk
+//! through the list for each total.
 
 use super::{Resource, ResourceName, Scalar, Value};
 
@@ -12,7 +14,8 @@ pub(crate) struct Sums {
     pub(crate) ranges: usize,
 }
 
-/// The index of a predefined scalar name in the arrays of amounts.
+/// The index of this resource in [`Sums::amounts`], and in the fixed slots of `Quantities`. Ports and custom resources
+/// have no index.
 #[inline]
 pub(super) fn place(name: &ResourceName) -> Option<usize> {
     match name {
@@ -27,8 +30,10 @@ pub(super) fn place(name: &ResourceName) -> Option<usize> {
 impl Sums {
     pub(super) const EMPTY: Self = Self { amounts: [Scalar::ZERO; 4], ranges: 0 };
 
-    /// Computes the sums, or returns `None` at the first reserved or custom resource. This is fast even for a long
-    /// list, because a list is only long if it has such resources.
+    /// Computes the sums. Returns `None` if the list has a reserved or custom resource.
+    ///
+    /// This is fast even for a long list. There are only a few predefined resources, so a long list must have reserved
+    /// or custom ones, and the loop stops at the first of them.
     pub(super) fn of(resources: &[Resource]) -> Option<Self> {
         let mut sums = Self::EMPTY;
         for Resource { kind, value } in resources {

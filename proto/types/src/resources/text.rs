@@ -63,10 +63,11 @@ impl FromStr for Resources {
     }
 }
 
-/// Reads attributes. They are written like resources, but any value that is not a number or ranges counts as text.
+/// Parses attributes such as `rack:r1;cores:8;ports:[1-9]`. A value is a number or a list of ranges if it can be parsed
+/// as one. Every other value is text.
 ///
 /// # Errors
-/// Names the first part that lacks a name or a value.
+/// An attribute lacks its name or its value. The error quotes the first such attribute.
 pub fn parse_attributes(text: &str) -> Result<Attributes, InvalidText> {
     let attributes = parts(text).map(|part| {
         let (name, value) = part.split_once(':').ok_or_else(|| InvalidText::Shape(part.to_owned()))?;
@@ -109,10 +110,11 @@ fn parse_resource(part: &str) -> Result<Resource, InvalidText> {
     Ok(Resource { kind, value: parsed })
 }
 
-/// Checks that a predefined resource has the right type of value.
+/// Checks that a predefined resource has the right type of value. `ports` needs ranges, and `cpus`, `mem`, `disk` and
+/// `gpus` need a number.
 ///
 /// # Errors
-/// Describes the values that are valid.
+/// The value has the wrong type, or a port is outside 1 to 65535. The error says which values are valid.
 fn check_predefined(name: &ResourceName, parsed: &Value, text: &str) -> Result<(), InvalidText> {
     let expected = match (name, parsed) {
         (ResourceName::Ports, Value::Ranges(ports)) if ports.beyond_ports().is_none() => return Ok(()),

@@ -9,7 +9,8 @@ use std::time::Duration;
 pub struct TaskControl {
     /// The task.
     pub task: TaskId,
-    /// The message's number. Messages may be lost, repeated or late, so the message with the highest number wins.
+    /// The message's number. The scheduler raises it with each change. Messages may be lost, repeated or late, so the
+    /// executor applies the message with the highest number that it has seen.
     pub number: u32,
     /// The task's time limit in seconds, counted from the task's start, or `None` for unlimited. This replaces the time
     /// limit with which the task was launched.
@@ -40,8 +41,10 @@ impl PreemptionSignal {
     /// The number of SIGTERM.
     pub const TERM: i32 = 15;
 
-    /// The kill policy for this preemption. If the signal is SIGTERM, SIGKILL follows after `grace_seconds`. For any
-    /// other signal, a normal kill starts after `grace_seconds`.
+    /// The kill policy for this preemption.
+    ///
+    /// If the signal is SIGTERM, the task gets SIGKILL after `grace_seconds`. If it is another signal, the task gets
+    /// SIGTERM after `grace_seconds`, and then has its usual grace period before SIGKILL.
     #[must_use]
     pub const fn kill_policy(self) -> KillPolicy {
         let grace = Some(Duration::from_secs(self.grace_seconds));

@@ -13,8 +13,8 @@ pub struct HealthCheck {
     pub interval: Duration,
     /// How long a probe may take, or zero for no timeout. Mesos's default is 20 s.
     pub timeout: Duration,
-    /// Failures do not count for this long after the task's start, unless the task has already been healthy. Mesos's
-    /// default is 10 s.
+    /// The time after the task's start in which failed probes are ignored. This period ends early at the first
+    /// successful probe. Mesos's default is 10 s.
     pub grace_period: Duration,
     /// The task is killed after this many failures in a row. With 0, the task is never killed, and its health is only
     /// reported. Mesos's default is 3.

@@ -2,19 +2,22 @@
 
 use crate::TaskStatus;
 
-/// The label in which a [`TaskStatus`] stores the container's exact image. A new field is not possible, because the SDK
-/// exports the struct. The label exists only in memory, and is never sent.
+/// The label that holds [`TaskStatus::image`] in memory. The label is never sent, because protocol messages have a
+/// field for the image.
+///
+/// `TaskStatus` cannot get such a field. The SDK exports the struct, so a new field would break the code of users.
 const LABEL: &str = "proffer.resolved_image";
 
-/// The exact image to which one agent has resolved a tag.
+/// The exact image that a tag, such as `nginx:latest`, meant on one agent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ResolvedImage {
     /// The id that the agent's Docker engine has for the image.
     pub id: String,
-    /// The image's digest in the repository that the tag names, or `None` if the image was not pulled from that
-    /// repository.
+    /// The image's digest in the repository of its tag. For the tag `nginx:latest`, that repository is `nginx`. This is
+    /// `None` if the image was not pulled from there.
     pub digest: Option<String>,
-    /// A hash of the image's layers and settings, if it is known. The hash is the same in every kind of image store.
+    /// A hash of the image's layers and settings, if it is known. Unlike `id`, the hash does not depend on how the
+    /// Docker engine stores its images.
     pub content: Option<String>,
     /// The image's `USER`, if it is known. It is `root` for an image that names no user.
     pub user: Option<String>,
@@ -26,8 +29,8 @@ impl ResolvedImage {
     /// The maximum number of paths in [`Self::volumes`].
     pub const VOLUMES_MAX: usize = 16;
 
-    /// Whether an image's user or volume path may appear in a status update. The text must have 1 to 255 bytes, and no
-    /// control characters.
+    /// Whether a status update may carry this text in [`Self::user`] or [`Self::volumes`]. The text must have 1 to 255
+    /// bytes, and no control characters.
     #[must_use]
     pub fn is_reportable(text: &str) -> bool {
         (1..=255).contains(&text.len()) && !text.chars().any(char::is_control)

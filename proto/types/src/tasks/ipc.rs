@@ -1,9 +1,11 @@
-//! Private shared memory, semaphores and message queues for process tasks.
+//! Gives a task its own shared memory, semaphores and message queues. This is for tasks that run as plain processes,
+//! without a container.
 
 use crate::{TaskInfo, old_forms, task::Command};
 use std::{fmt, num::NonZeroU32, str::FromStr};
 
-/// The environment variable that earlier releases used for [`TaskInfo::private_ipc`]. Its value is `MIB` or `MIB:NAME`.
+/// The environment variable that earlier releases used for [`TaskInfo::private_ipc`]. Its value is the size of
+/// `/dev/shm` in MiB, optionally followed by a name, as in `64` or `64:web`.
 pub const PRIVATE_IPC: &str = "PROFFER_PRIVATE_IPC";
 
 /// An IPC namespace and a `/dev/shm` that are separate from those of the agent's machine.

@@ -1,4 +1,4 @@
-//! Kill policies: the drain time and the grace period of a task.
+//! Kill policies, which say how long a task that is being killed may run before SIGTERM, and then before SIGKILL.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ pub struct KillPolicy {
 }
 
 impl KillPolicy {
-    /// Skips the drain, and sends SIGTERM at once.
+    /// Sends SIGTERM at once, without waiting for the time in [`Self::drain`].
     pub const UNDRAINED: Self = Self { drain: Some(Duration::ZERO), grace: None };
 
     /// Sends SIGKILL at once.
@@ -26,8 +26,8 @@ impl KillPolicy {
         Self { drain: self.drain.or(other.drain), grace: self.grace.or(other.grace) }
     }
 
-    /// Combines the policies of two kills of the same task by taking the shorter times. A repeated kill therefore
-    /// changes nothing.
+    /// Combines the policies of two kills of the same task. For each field, the shorter time wins. A second kill can
+    /// therefore make the task stop sooner, but never later.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         let least = |first: Option<Duration>, second: Option<Duration>| first.into_iter().chain(second).min();

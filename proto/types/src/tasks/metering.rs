@@ -1,4 +1,5 @@
-//! Exclusive cores and usage reports.
+//! Two options of a task: CPU cores that are assigned to the task alone, and a report of the CPU time and memory that
+//! the task has used.
 
 use crate::{TaskInfo, TaskStatus};
 
@@ -10,11 +11,11 @@ pub const CORES: &str = "PROFFER_CORES";
 /// The environment variable that earlier releases used for [`TaskInfo::reports_usage`].
 pub const REPORT_USAGE: &str = "PROFFER_REPORT_USAGE";
 
-/// Label with the CPU time in user mode, in milliseconds.
+/// The label of a status update that holds [`Usage::cpu_user_ms`].
 pub const CPU_USER_MS: &str = "usage.cpu_user_ms";
-/// Label with the CPU time in the kernel, in milliseconds.
+/// The label of a status update that holds [`Usage::cpu_system_ms`].
 pub const CPU_SYSTEM_MS: &str = "usage.cpu_system_ms";
-/// Label with the peak memory, in bytes.
+/// The label of a status update that holds [`Usage::memory_peak_bytes`].
 pub const MEMORY_PEAK_BYTES: &str = "usage.memory_peak_bytes";
 
 /// The resources that a task's processes used.
@@ -41,7 +42,8 @@ impl TaskInfo {
         self.options.exclusive_cores
     }
 
-    /// The cores that the agent has assigned to the task. The list is empty if the task is not pinned.
+    /// The cores that the agent has assigned to the task. The list is empty if the task did not request exclusive
+    /// cores, or did not get any.
     #[must_use]
     pub fn assigned_cores(&self) -> Vec<u32> {
         let list = self.command.environment.get(CORES).filter(|_| self.exclusive_cores());
@@ -51,7 +53,8 @@ impl TaskInfo {
     /// Sets [`Self::assigned_cores`]. Only agents call this. It overwrites any value that the framework has set.
     pub fn set_assigned_cores(&mut self, cores: &[u32]) {
         if cores.is_empty() {
-            // Remove any stale value. A job may have inherited the variable from another job that submitted it.
+            // The variable may already be set. If one job submits another, the new job can inherit the first job's
+            // environment, which lists the first job's cores.
             self.command.environment.remove(CORES);
         } else {
             self.command.environment.insert(CORES.to_owned(), core_list(cores));

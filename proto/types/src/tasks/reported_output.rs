@@ -1,28 +1,33 @@
-//! A small output travels in the task's terminal update, so that the scheduler need not fetch it from the sandbox.
+//! Sends a task's output in the task's last status update, if the output is small. The scheduler then need not fetch
+//! the output from the sandbox.
 
 use crate::{TaskInfo, TaskStatus};
 
-/// A history event stores a task's last lines of output, first from stdout and then from stderr. The event's detail
-/// with this key says how many of the lines come from stdout.
+/// A key in the `details` of an event in the cluster's history.
+///
+/// Such an event stores the last lines of a task's stdout, followed by the last lines of its stderr, as one text. The
+/// value for this key says how many of these lines come from stdout.
 pub const STDOUT_LINES: &str = "stdout_lines";
 
 /// The label that earlier releases used for [`TaskInfo::reports_output`].
 pub const REPORT_OUTPUT: &str = "proffer.report_output";
 
-/// The label that holds [`TaskStatus::output`] in memory. A new field is not possible, because the SDK exports
-/// `TaskStatus`. The label's name is empty, so it cannot collide with a label that arrives in a message. The label is
-/// never sent, because masters of release 0.2 would show it in lists.
+/// The name of the label that holds [`TaskStatus::output`] in memory. The name is empty, so it cannot collide with a
+/// label that arrives in a message.
+///
+/// `TaskStatus` cannot get a field for the output. The SDK exports the struct, so a new field would break the code of
+/// users. The label is never sent, because masters of release 0.2 would show the output in their lists.
 const OUTPUT: &str = "";
 
-/// Separates stdout from stderr in the label [`OUTPUT`]. The label stores each byte of output as a character from 0 to
-/// 255, so this character cannot occur in the output.
+/// Separates stdout from stderr in the label [`OUTPUT`]. The label stores each byte of output as one character from
+/// U+0000 to U+00FF. The separator is above that range, so no output contains it.
 const SEPARATOR: char = '\u{100}';
 
-/// The label [`OUTPUT`] ends with this character if [`TaskOutput::has_files`] is set.
+/// A marker at the end of the label [`OUTPUT`]. It means that [`TaskOutput::has_files`] is true.
 const HAS_FILES: char = '\u{101}';
 
-/// Whether an entry of a sandbox with this name counts for [`TaskOutput::has_files`]. Hidden entries and the output
-/// files that Proffer creates do not count.
+/// Whether a file or directory with this name in a sandbox makes [`TaskOutput::has_files`] true. This is false for
+/// hidden names, for `stdout` and `stderr`, and for rotated parts such as `stdout.1`.
 #[must_use]
 pub fn is_file_of_task(name: &str) -> bool {
     let rotated = name.rsplit_once('.').filter(|(_, number)| number.parse::<u32>().is_ok());

@@ -2,8 +2,10 @@
 
 use crate::task::{Command, Uri};
 
-/// The prefix of a [`Uri`] value that holds a secret as hexadecimal digits. Protocol messages have a separate field for
-/// the secret, but `Uri` cannot gain such a field, because the SDK exports the struct.
+/// A [`Uri`] whose `value` starts with this prefix holds a secret. The secret follows the prefix as hexadecimal digits.
+///
+/// Protocol messages have a separate field for the secret, but `Uri` cannot get one. The SDK exports the struct, so a
+/// new field would break the code of users.
 const SCHEME: &str = "secret:";
 
 impl Uri {

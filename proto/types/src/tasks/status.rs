@@ -2,8 +2,11 @@
 
 use crate::{AgentId, ExecutorId, Labels, TaskId, TaskKey, TaskState, time::Wall};
 
-/// The first sequence number for updates that a master creates. Agents use the numbers below it. The two ranges are
-/// acknowledged separately, so that masters and agents need not coordinate their numbers.
+/// The first sequence number for the status updates that a master creates. Agents use the numbers below it, so masters
+/// and agents need not coordinate their numbers.
+///
+/// An acknowledgement only covers the updates in its own range. For example, acknowledging a master's update does not
+/// acknowledge the agent's updates, although their numbers are lower.
 pub const MASTER_SEQUENCES: u64 = 1 << 63;
 
 /// Identifies one status update. The updates of each task are numbered from 1.
@@ -112,8 +115,9 @@ pub struct TaskStatus {
     pub labels: Labels,
 }
 
-/// The label in which a [`TaskStatus`] stores its `permission_error` flag in memory. A new field is not possible,
-/// because the SDK exports the struct. Protocol messages have a real field for the flag.
+/// The label that holds [`TaskStatus::permission_error`] in memory. Protocol messages have a field for this flag.
+///
+/// `TaskStatus` cannot get such a field. The SDK exports the struct, so a new field would break the code of users.
 const PERMISSION_ERROR_LABEL: &str = "proffer.permission_error";
 
 impl TaskStatus {
@@ -148,7 +152,8 @@ impl TaskStatus {
         self
     }
 
-    /// Whether a container that has failed printed a permission error near the end of its output.
+    /// Whether the task's container has failed, and a text such as "permission denied" appears near the end of its
+    /// output.
     #[must_use]
     pub fn permission_error(&self) -> bool {
         self.labels.contains_key(PERMISSION_ERROR_LABEL)
@@ -160,13 +165,14 @@ impl TaskStatus {
         self.labels.insert(PERMISSION_ERROR_LABEL.to_owned(), String::new());
     }
 
-    /// Returns [`Self::permission_error`], and makes it false.
+    /// Returns [`Self::permission_error`], and then clears that flag.
     #[doc(hidden)]
     pub fn take_permission_error(&mut self) -> bool {
         self.labels.remove(PERMISSION_ERROR_LABEL).is_some()
     }
 
-    /// Gives a KILLING or KILLED update the reason that its agent is being drained. Other updates stay unchanged.
+    /// If the state is KILLING or KILLED, sets the reason to `AgentDraining`. An update with another state stays
+    /// unchanged.
     #[doc(hidden)]
     pub fn mark_drained(&mut self) {
         if matches!(self.state, TaskState::Killing | TaskState::Killed) {
@@ -174,8 +180,8 @@ impl TaskStatus {
         }
     }
 
-    /// Marks a KILLING or KILLED update with a reason and a message that say that the master has reclaimed the task's
-    /// resources for another role. Updates with other states stay unchanged.
+    /// Records that the master has killed the task to free its resources for another role. This sets the reason and the
+    /// message, but only if the state is KILLING or KILLED.
     #[doc(hidden)]
     pub fn mark_reclaimed(&mut self) {
         if matches!(self.state, TaskState::Killing | TaskState::Killed) {

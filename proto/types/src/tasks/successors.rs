@@ -10,13 +10,15 @@ use std::time::Duration;
 /// The label that earlier releases used for [`TaskInfo::successor_of`].
 pub const SUCCESSOR_OF: &str = "proffer.successor_of";
 
-/// How long a successor may wait on its agent before the agent drops it. Other frameworks therefore wait for the
-/// resources for at most this time, plus the run time of one task.
+/// How long a successor may wait on its agent. After this time, the agent drops the successor.
+///
+/// Other frameworks cannot get the resources while successors take them over, one after the other. This limit ends
+/// that: the resources become free when the task that runs at the deadline has ended.
 pub const WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl TaskInfo {
-    /// If this task is a successor that waits behind other tasks, returns the id of the first task in that sequence.
-    /// Otherwise, returns `None`.
+    /// If this task is a successor, returns the id of the first task in its chain. That is the task that started at
+    /// once, and not necessarily the task directly before this one.
     #[must_use]
     pub fn successor_of(&self) -> Option<&str> {
         self.options.successor_of.as_deref()

@@ -34,7 +34,10 @@ impl fmt::Display for TaskKey {
     }
 }
 
-/// The state of a task. The names and meanings are those of Mesos's partition-aware states, without the legacy LOST.
+/// The state of a task. The names and meanings are those of Mesos.
+///
+/// Mesos's old state LOST does not exist here. Like Mesos's partition-aware frameworks, a scheduler gets a more precise
+/// state instead, such as DROPPED, UNREACHABLE or GONE.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TaskState {
     /// The master has accepted the task, but the executor has not sent an update for the task yet. Executors never send
@@ -58,7 +61,8 @@ pub enum TaskState {
     Dropped,
     /// The task's agent does not answer. The task may still be running, and may come back.
     Unreachable,
-    /// The task's agent reports that the task is no longer running.
+    /// The task is lost for good. Either its agent no longer has the task, or the agent has been unreachable for so
+    /// long that the master has given it up.
     Gone,
     /// An operator has marked the task's agent as GONE.
     GoneByOperator,
@@ -99,8 +103,8 @@ impl TaskState {
         }
     }
 
-    /// Whether an update with the state `next` may follow this state. A state that is not terminal may repeat, for
-    /// example with new health or data.
+    /// Whether a task in this state may get an update with the state `next`. A task that has not ended may get the same
+    /// state again, for example RUNNING with a new result of its health check.
     #[must_use]
     pub const fn may_become(self, next: Self) -> bool {
         match self {
@@ -151,7 +155,8 @@ impl fmt::Display for TaskState {
 
 /// A task as its framework describes it.
 ///
-/// The SDK exports a separate type with the same name, so this type can gain fields without breaking users of the SDK.
+/// The SDK does not export this type, and has its own `TaskInfo` instead. A new field here therefore does not break the
+/// code of the SDK's users.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskInfo {
     /// The task's id. The framework must never have used this id for another task.
@@ -242,14 +247,14 @@ pub struct Command {
     pub pids_max: Option<u32>,
 }
 
-/// A directory from outside the sandbox that a task can access.
+/// A directory that is mounted into a task, so that the task can use files from outside its sandbox.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Directory {
     /// Where the directory comes from.
     pub source: DirectorySource,
     /// The path at which the task sees the directory. It is absolute, or relative to the sandbox.
     pub path: String,
-    /// Whether the task may only read the directory. This requires that the task runs in a container, or that `path` is
+    /// Whether the task may only read the directory. For a task without a container, this is only allowed if `path` is
     /// absolute.
     pub read_only: bool,
 }
@@ -319,7 +324,8 @@ pub struct DiscoveryPort {
 /// The description of a framework's custom executor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecutorInfo {
-    /// The executor's id. On one agent, launches with the same id must have the same description.
+    /// The executor's id. While an executor has tasks on an agent, all launches for it on that agent must carry the
+    /// same `ExecutorInfo`.
     pub id: ExecutorId,
     /// The executor's name, as users see it.
     pub name: String,

@@ -30,8 +30,11 @@ const NEW_OPTIONS: [&str; 14] = [
 ];
 
 impl TaskInfo {
-    /// Returns a feature of this task that is too new for an agent that only reads task descriptions up to `format`.
-    /// The result is text for users. `own_executor` says whether the task has a custom executor.
+    /// Checks whether an agent can read this task. `format` is the newest task format that the agent knows, and
+    /// `own_executor` says whether the task has a custom executor.
+    ///
+    /// Returns `None` if the agent can read the task. Otherwise, returns a feature of the task that is too new, as text
+    /// for users, such as "secret files".
     #[must_use]
     pub fn unreadable(&self, format: u32, own_executor: bool) -> Option<String> {
         let of_first = (format < 1).then(|| self.new_in_format_1(own_executor)).flatten();

@@ -111,7 +111,7 @@ pub struct Device {
     pub on_host: String,
     /// The device's path in the container.
     pub in_container: String,
-    /// The allowed access, as a combination of `r`, `w` and `m`.
+    /// The allowed access, as a combination of `r` (read), `w` (write) and `m` (create the device file with `mknod`).
     pub permissions: String,
 }
 
@@ -297,8 +297,10 @@ pub fn is_profile_name(name: &str) -> bool {
     is_plain && (1..=255).contains(&name.len()) && !name.starts_with('.') && !ENGINE_PROFILES.contains(&name)
 }
 
-/// Parses a value of `security-opt`. Docker's command line reads a seccomp profile from any path, but a task may only
-/// name a profile that is stored on its agent.
+/// Parses a value of `security-opt`.
+///
+/// Docker's command line accepts the path of any file as a seccomp profile. A task may not give a path. It may give the
+/// whole profile as JSON, the name of a profile that is stored on its agent, or one of [`ENGINE_PROFILES`].
 fn security(value: &str) -> Result<Setting, &'static str> {
     match value.split_once(['=', ':']) {
         _ if value.is_empty() => Err("a text"),

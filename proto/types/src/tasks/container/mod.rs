@@ -39,14 +39,15 @@ pub struct Docker {
     /// The credentials for image registries, in the form of Docker's `config.json`. If this is `None`, the agent uses
     /// the credentials in the sandbox. If the sandbox has none either, the agent uses its own credentials.
     pub credentials: Option<String>,
-    /// The mount sources that must already exist on the agent. Other sources with an absolute path are created as
-    /// directories if they are missing.
+    /// The sources of `volumes` that must already exist on the agent. If a source with an absolute path is missing and
+    /// is not listed here, the agent creates it as a directory.
     pub required_sources: Vec<String>,
 }
 
-/// The prefix with which a container joins the network or IPC namespace of another task, as in `task:ID`. Tasks use
-/// this instead of Docker's `container:NAME`. The other task must be a container of the same framework on the same
-/// agent.
+/// The prefix in `task:ID`. With this value as its network or its `ipc` option, a container shares the namespace of the
+/// task `ID`.
+///
+/// This replaces Docker's `container:NAME`. The task `ID` must be a container of the same framework on the same agent.
 pub const OF_TASK: &str = "task:";
 
 /// A network of a container.
@@ -87,8 +88,8 @@ pub enum Protocol {
 /// A mount into a container. The source is a directory or file on the agent, or a Docker volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mount {
-    /// The source of the mount. An absolute path is on the agent, and a relative path is in the sandbox. A name without
-    /// a slash is a Docker volume.
+    /// The source of the mount. It is an absolute path on the agent (`/srv/data`), a relative path in the sandbox
+    /// (`./data`), or the name of a Docker volume, which has no slash (`data`).
     pub source: String,
     /// An absolute path in the container.
     pub container_path: String,
