@@ -31,17 +31,19 @@ pub enum Input {
         task: TaskId,
         result: Result<(), ScriptError>,
     },
-    /// A slow start reports its progress.
+    /// The task is still starting. The message tells users what the start is doing now, and goes into a STARTING
+    /// update.
     Progress {
         task: TaskId,
         message: String,
     },
-    /// A task is starting, but part of its request cannot be met.
+    /// The container engine has created the task's container, but has warned about it. The message goes into the task's
+    /// RUNNING update.
     Warned {
         task: TaskId,
         message: String,
     },
-    /// The image of a task's container is known. Its start follows.
+    /// Says which exact image the task's container uses. The shell sends this just before [`Self::Started`].
     ImageResolved {
         task: TaskId,
         image: Box<ResolvedImage>,
@@ -60,12 +62,14 @@ pub enum Input {
         kind: ConditionKind,
         message: String,
     },
-    /// A task's usage is known. Its end follows.
+    /// Says how much CPU time and memory the task has used. The shell sends this just before it reports that the task
+    /// has ended.
     Measured {
         task: TaskId,
         usage: Usage,
     },
-    /// A task of a job has left a report for its framework. Its end follows.
+    /// A task of a batch job has ended, and has left a report for its framework in its sandbox. The shell sends this
+    /// just before it reports that the task has ended.
     TerminationReported {
         task: TaskId,
         report: Vec<u8>,
@@ -87,7 +91,8 @@ pub enum Input {
         /// The error says why the task is unhealthy.
         result: Result<(), String>,
     },
-    /// The shell has looked for a task that an earlier start of this executor had.
+    /// The result of [`Effect::Adopt`]. The executor has restarted, and the shell has checked what has happened to a
+    /// task from before the restart.
     Adopted {
         task: TaskId,
         adoption: Adoption,
@@ -97,7 +102,8 @@ pub enum Input {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Exit {
     Code(i32),
-    /// The process exited with a code other than 0, and the shell knows the cause.
+    /// The process exited with a code other than 0. `why` gives the cause, for example that the container could not
+    /// execute the command.
     Explained {
         code: i32,
         why: String,
@@ -109,13 +115,13 @@ pub enum Exit {
     OutOfMemory(String),
     /// The process ended after the kernel had killed another process of the task for lack of memory.
     AfterOomKill {
-        /// Its exit code, unless a signal ended it.
+        /// The exit code of the task's main process. This is `None` if a signal ended the process.
         code: Option<i32>,
         signal: Option<i32>,
         /// Why the other process was killed, as text for users.
         why: String,
     },
-    /// The process has ended, but its exit status is unknown. The text explains that to users.
+    /// The process has ended, but its exit status is unknown. The string is the message that users see.
     Unknown(String),
 }
 
@@ -138,12 +144,14 @@ pub enum Adoption {
 pub enum Effect {
     ToAgent(FromExecutor),
     RunScript(Script, Arc<TaskLaunch>),
-    /// Fetch what the task needs.
+    /// Create the task's sandbox, and download the task's URIs into it.
     Prepare(Arc<TaskLaunch>),
     Start(Arc<TaskLaunch>),
     Adopt(Arc<TaskLaunch>),
-    /// Cancel the slow steps of a task's start, because the task was killed. The shell reports a cancelled start as
-    /// failed. A start that it cannot cancel continues, and is reported as usual.
+    /// Cancel the downloads of a starting task, because the task was killed.
+    ///
+    /// If this stops the start, the shell reports the start as failed. If the start is already past its downloads, it
+    /// continues, and the shell reports its result as usual.
     Abandon(TaskId),
     /// Send SIGTERM or SIGKILL to the task's processes.
     Signal {
