@@ -13,13 +13,13 @@ pub enum Body {
         acceptances: Vec<Acceptance>,
         all_or_nothing: bool,
     },
-    /// Decline offers, and ask the master not to offer their resources again for this time.
+    /// Decline offers. The duration says how long the master should wait before it offers the same resources again.
     Decline(Vec<OfferId>, Duration),
     Kill(Vec<TaskId>, KillPolicy),
     /// Send a change of a running task to the built-in executor of its agent.
     Control(proto_types::AgentId, batch_api::TaskControl),
     Acknowledge(TaskStatus),
-    /// Tell the master what the framework waits for.
+    /// Tell the master which resources the waiting jobs need.
     SetDemands(Vec<Demand>),
     /// Ask for no more offers.
     Suppress,
@@ -29,13 +29,14 @@ pub enum Body {
     Reconcile(Vec<Query>),
     /// Add an event to the history.
     Record(Box<Event>),
-    /// Try once to send a mail. No other mail is sent until [`crate::Input::Mailed`] has the result.
+    /// Make one attempt to send a mail. The core sends no other mail until it gets the result in
+    /// [`crate::Input::Mailed`].
     Mail {
         message: Arc<crate::MailMessage>,
-        /// Whether this leader has tried it before.
+        /// Whether an earlier attempt to send this mail has failed. Attempts before the last failover do not count.
         is_retry: bool,
     },
-    /// Tell the operator that a mail is given up.
+    /// Tell the operator that the core has dropped a mail that was never delivered.
     MailLost {
         subject: String,
         why: crate::MailLoss,
@@ -46,7 +47,10 @@ pub enum Body {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
     Submitted(JobId),
-    /// The number of affected elements or agents, or 1 for a change of a whole job or the policy.
+    /// The command has succeeded, and this is the number of things that it has changed.
+    ///
+    /// A command for a job's elements counts the elements, and a command for agents counts the agents. A change of a
+    /// whole job, or of the policy, counts as 1. The number is 0 if the policy is unchanged, as in a dry run.
     Done(u32),
 }
 
@@ -68,7 +72,7 @@ pub enum Refused {
     /// The command has changed nothing, and may succeed in a moment.
     #[error("{0}")]
     Busy(String),
-    /// The caller lacks a permission. The message begins with Slurm's words.
+    /// The caller lacks a permission. The message begins with the same words as Slurm's message for this error.
     #[error("Access/permission denied: {0}")]
     Forbidden(String),
 }
@@ -90,8 +94,11 @@ impl Action for Body {
         }
     }
 
-    /// Acknowledgements may wait, so that the end of an element is stored in one commit with the next launch. The end
-    /// of a whole job is stored at once, because it comes with an event.
+    /// Only acknowledgements may be delayed.
+    ///
+    /// When an element of a job ends, the driver can therefore wait a moment, and store that end in the same commit as
+    /// the next launch. When a whole job ends, the core also emits [`Body::Record`]. That action cannot be delayed, so
+    /// the driver stores the job's end at once.
     fn is_deferrable(&self) -> bool {
         matches!(self, Self::Acknowledge(_))
     }

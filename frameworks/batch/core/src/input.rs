@@ -17,20 +17,24 @@ pub enum Input {
         command: Command,
     },
     Scheduler(SchedulerEvent),
-    /// A step of the check that finds out whether the store was restored from a backup.
+    /// A new leader must find out whether its store was restored from a backup. This input starts that check, or
+    /// supplies the facts from the master that the check needs.
     RestoreCheck(RestoreCheck),
     /// The accounting database has stored these records.
     Accounted(Vec<crate::accounting::RecordKey>),
-    /// The archive has stored these jobs of [`crate::View::to_archive`].
+    /// The archive has stored these ended jobs. The core had listed them in [`crate::View::to_archive`].
     Archived(Vec<Arc<crate::Job>>),
-    /// The steps that were read from one of [`crate::View::step_files`]. The list is also empty if the file cannot be
-    /// read.
+    /// The shell has read a file that the core had listed in [`crate::View::step_files`]. The list holds the job steps
+    /// from that file. If the file cannot be read, the list is empty.
     StepFile(crate::accounting::RecordKey, Vec<batch_api::slurm::StepRecord>),
-    /// The partitions that the agents in the master's list define.
+    /// An agent can put itself into a partition with an attribute. These are the partitions that the master's agents
+    /// define in this way.
     AgentPartitions(AgentPartitions),
-    /// The master's list of agents. The core needs it because an agent that other frameworks fill is not offered.
+    /// The master's list of agents. The core cannot learn about all agents from offers, because it gets no offer for an
+    /// agent whose resources other frameworks use up.
     Agents(BTreeMap<AgentId, crate::ListedAgent>),
-    /// The time by which the master plans to have room for each demand, by the demand's id.
+    /// For each demand, the time by which the master expects to have enough free resources for it. The key is the
+    /// demand's id.
     Starts(BTreeMap<String, proto_types::time::Wall>),
     /// The values of a job's secrets and configuration files, or why they cannot be fetched.
     Secrets {
@@ -42,7 +46,8 @@ pub enum Input {
     Users(BTreeMap<String, crate::UserState>),
     /// The resources that each owner currently holds outside of batch jobs.
     OtherWork(crate::OtherWork),
-    /// The usage outside of batch jobs in periods that have ended, the oldest first.
+    /// How much each owner has used for other work than batch jobs, such as containers and services. Each entry covers
+    /// one past period, and the oldest period comes first.
     OtherUsage(Vec<crate::UsagePeriod>),
     /// The result of the last [`crate::Body::Mail`].
     Mailed(crate::MailResult),
@@ -58,12 +63,14 @@ pub enum Command {
         caller: Caller,
         command: Box<Command>,
     },
-    /// Carry out a submission, unless one with this id has already created a job. The answer then names that job.
+    /// Submit a job at most once, even if the client repeats its request. If a submission with this `id` has already
+    /// created a job, the core creates no new job, and answers with the existing job's number.
     Once {
         id: String,
         command: Box<Command>,
     },
-    /// Carry out a command that names jobs which may have moved to the archive. This must enclose [`Self::As`].
+    /// Carry out a command that refers to archived jobs. `ended` holds these jobs, because the core no longer has them.
+    /// If you also use [`Self::As`], put it inside this wrapper.
     With {
         ended: Box<crate::EndedJobs>,
         command: Box<Command>,
@@ -84,7 +91,8 @@ pub enum Command {
     },
     Hold(JobId),
     Release(JobId),
-    /// Let jobs start again after a restore has held the queue.
+    /// Let jobs start again. After the store was restored from a backup, the core starts no jobs until an operator
+    /// gives this command.
     ReleaseQueue,
     ApplyPolicy(Box<PolicyChange>),
     /// Take agents out of service, or return them.

@@ -6,12 +6,13 @@ use batch_api::{
     listing::{Reason, State},
 };
 
-/// The earliest time of a waiting element's next attempt.
+/// If the element is waiting, returns the earliest time at which it may start again.
 pub(super) const fn retry_ms(element: &Element) -> Option<u64> {
     if let Phase::Waiting { not_before_ms } = element.phase { Some(not_before_ms) } else { None }
 }
 
-/// The state of an element, or of those that never started.
+/// Returns the state of one element of a job. If `element` is `None`, returns the state that all of the job's unstarted
+/// elements share.
 pub(super) fn state_of(job: &Job, element: Option<&Element>) -> State {
     match element.map(|element| (element.phase, element.outcome())) {
         None if job.cancelled.is_some() => State::Ended(Outcome::Cancelled),
@@ -24,7 +25,8 @@ pub(super) fn state_of(job: &Job, element: Option<&Element>) -> State {
     }
 }
 
-/// Why a waiting element may not start. None if it only lacks resources.
+/// Returns why a waiting element is not allowed to start yet, for example because it is held. Returns `None` if nothing
+/// in the job itself keeps the element from starting.
 pub(super) fn waiting_reason(job: &Job, index: u32, element: Option<&Element>, now_ms: u64) -> Option<Reason> {
     let retry_ms = element.and_then(retry_ms);
     Some(match job.unmet_dependency() {

@@ -9,20 +9,25 @@ use std::{
     sync::Arc,
 };
 
-/// The most jobs that are listed.
+/// The maximum number of affected jobs that a [`PolicyEffect`] lists. Further jobs are only counted.
 const JOBS_MAX: usize = 100;
 
-/// Why jobs wait under one policy.
+/// Finds out why jobs cannot start under the policy in `view`. A comparison uses one of these for the old policy, and
+/// one for the new policy.
 struct Obstacles<'a> {
     view: &'a View,
     agents: &'a [&'a AgentInfo],
     now_ms: u64,
-    /// Jobs of one shape fit on the same agents.
+    /// For each shape of job, why such a job would not fit even on empty agents, or `None` if it would fit. Jobs with
+    /// the same shape have the same needs, so the answer is computed only once for them.
     unsatisfiable: BTreeMap<Arc<Shape>, Option<String>>,
 }
 
 impl View {
-    /// The effect of a policy that has been checked, on a cluster with these agents. It reads every waiting job.
+    /// Describes what would change if `policy` replaced the current policy on a cluster with these agents.
+    ///
+    /// The caller must have validated `policy`. The function examines every waiting job, so it is slow for a long
+    /// queue.
     #[must_use]
     pub fn effect_of(&self, policy: Policy, agents: &[&AgentInfo], now_ms: u64) -> PolicyEffect {
         let mut effect = PolicyEffect { version: self.policy_version, ..PolicyEffect::default() };
@@ -56,9 +61,10 @@ impl Obstacles<'_> {
     }
 }
 
-/// Adds a line for each value that differs.
+/// Compares the part of two policies at `path`. Adds one line of text to `lines` for each setting that differs.
 fn compare(path: &str, old: &Value, new: &Value, lines: &mut Vec<String>) {
-    // Such as `partitions.gpu`, but not `per_user.cpus`.
+    // An entry is a whole table inside a section, such as the partition `partitions.gpu`. A single value such as
+    // `per_user.cpus` is not an entry. An added or removed entry gets one line, instead of one for each setting.
     let is_entry = path.matches('.').count() == 1 && (old.is_object() || new.is_object());
     match (old, new) {
         _ if old == new => {}
