@@ -27,7 +27,8 @@ pub struct Running {
     pub frontends: BTreeSet<String>,
     pub backends: BTreeSet<String>,
     pub servers: BTreeMap<ServerKey, RunningServer>,
-    /// The entries of each map. A key may have several values, because HAProxy allows duplicates. It uses the first.
+    /// The keys and values of each HAProxy map. A key may occur several times, so it has a list of values. HAProxy only
+    /// uses the first value.
     pub maps: BTreeMap<Map, BTreeMap<String, Vec<String>>>,
     /// The servers that fail their health checks.
     pub down: BTreeSet<ServerKey>,
@@ -38,17 +39,19 @@ pub struct Running {
     pub backend_sessions: BTreeMap<String, BackendSessions>,
 }
 
-/// A backend's sessions. In mode http, each request is a session.
+/// The traffic statistics of a backend. In an HTTP backend, HAProxy counts each request as one session.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct BackendSessions {
-    /// The number of sessions since the worker started.
+    /// The number of sessions since this HAProxy process started.
     pub total: u64,
     pub open: u64,
-    /// HTTP responses since the worker started, including those that HAProxy made itself.
+    /// The number of HTTP responses since this HAProxy process started. This includes the responses that HAProxy
+    /// generated itself instead of getting them from a server.
     pub responses: u64,
     /// The responses with a status from 500 to 599.
     pub errors: u64,
-    /// HAProxy's moving average of the time until the response headers.
+    /// The average time that a request waits until the headers of its response arrive. This is the sum of HAProxy's
+    /// moving averages for queueing, connecting and responding.
     pub response_ms: u64,
 }
 
@@ -73,16 +76,21 @@ pub struct RunningServer {
     pub sessions: u64,
 }
 
-/// The bits of the administrative state that mean maintenance, which a command, a tracked server or a name's resolution
-/// can cause. The bit 0x04 is left out, because it only records that the configuration file disabled the server.
+/// The bits in the column `srv_admin_state` that mean that a server is in maintenance.
+///
+/// HAProxy has several such bits, because maintenance has several causes: a command, the maintenance of another server
+/// that this server tracks, or the resolution of the server's host name. The mask leaves out the bit 0x04, which only
+/// records that the configuration file disabled the server.
 const MAINTENANCE: u32 = 0x01 | 0x02 | 0x20 | 0x40;
 
 const DRAIN: u32 = 0x08 | 0x10;
 
-/// Returns the commands whose answer [`Running::read`] parses. They are one line, so that one process answers them all.
+/// Returns the commands that ask HAProxy for its state. [`Running::read`] parses the answer.
+///
+/// The commands are joined into one line, so that the same HAProxy process answers all of them.
 #[must_use]
 pub fn state_question(directory: &str) -> String {
-    // The type 7 selects frontends, backends and servers.
+    // The 7 in `show stat` is a bit mask that selects frontends (1), backends (2) and servers (4).
     let state = ["show info", "show servers state", "show stat -1 7 -1"].map(str::to_owned);
     marked(state.into_iter().chain(Map::ALL.map(|map| format!("show map {}", map.path(directory)))))
 }
@@ -172,19 +180,23 @@ const CURRENT: usize = 4;
 const TOTAL: usize = 7;
 const FAILURES: [usize; 3] = [13, 15, 16];
 const STATUS: usize = 17;
-/// The positions of `eresp`, and of `hrsp_1xx` to `hrsp_other`, which are empty for TCP.
+/// The position of the column `eresp`, and the positions of the columns from `hrsp_1xx` to `hrsp_other`. The `hrsp`
+/// columns count HTTP responses by status, so they are empty for a TCP backend.
 const FAILED_RESPONSES: usize = 14;
 const RESPONSES: Range<usize> = 39..45;
-/// The positions of `hrsp_5xx`, and of `qtime`, `ctime` and `rtime`.
+/// The position of the column `hrsp_5xx`, which counts the responses with a status from 500 to 599.
+///
+/// `TIMES` has the positions of `qtime`, `ctime` and `rtime`: the average times for queueing, connecting and
+/// responding.
 const SERVER_ERRORS: usize = 43;
 const TIMES: Range<usize> = 58..61;
 
 /// The parsed answer to `show stat`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Stats {
-    /// All frontends, if they were asked for.
+    /// The names of all frontends. The set is empty if the `show stat` command did not select frontends.
     pub frontends: BTreeSet<String>,
-    /// All backends, if they were asked for.
+    /// The names of all backends. The set is empty if the `show stat` command did not select backends.
     pub backends: BTreeSet<String>,
     /// The number of open and queued sessions of each server.
     pub sessions: BTreeMap<ServerKey, u64>,
