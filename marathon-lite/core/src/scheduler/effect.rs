@@ -27,7 +27,7 @@ pub enum Body {
     Unreserve(AgentId, ReservationId),
     /// Ask the master which volumes exist. The driver must answer with [`super::Input::Volumes`].
     ListVolumes,
-    /// Decline offers. The master does not offer their resources again for this time.
+    /// Decline offers. The duration says how long the master should wait before it offers the same resources again.
     Decline(Vec<OfferId>, Duration),
     /// Kill a task with this policy.
     Kill(TaskId, KillPolicy),
@@ -43,11 +43,12 @@ pub enum Body {
     SetDemands(Vec<Demand>),
     /// Ask the master for the states of these tasks. An empty list asks for all tasks.
     Reconcile(Vec<Query>),
-    /// Ask the master for the free resources of all agents. It answers with [`super::Input::FreeResources`], or not at all.
+    /// Ask the master for the free resources of all agents. The answer arrives as [`super::Input::FreeResources`]. If
+    /// the call fails, the core gets no input about it.
     ListFreeResources {
-        /// The current time.
+        /// The time of this request. The answer repeats it, so that the core knows how old the answer is.
         asked: Timestamp,
-        /// The roles whose limits matter.
+        /// For each of these roles, the answer also says how many more resources the role's limit allows.
         roles: BTreeSet<Role>,
     },
     /// Ask the master for the CPU use of these apps' tasks. It answers with [`super::Input::CpuUsage`], or not at all.
@@ -66,12 +67,14 @@ pub enum Body {
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Answer {
-    /// A deployment has begun. If it had nothing to do, it has already ended.
+    /// The command has started a deployment. A deployment that needs no steps has already finished when this answer is
+    /// sent.
     Deployed {
         deployment: DeploymentId,
-        /// The version of the root group that the deployment leads to.
+        /// The version that the root group has after this change. The root group contains all apps and pods.
         version: Timestamp,
-        /// The app that the request has created, if any. It is as the client sent it, without assigned ports.
+        /// The app that the request has created, if any. As in Marathon, this definition lacks the ports that the core
+        /// has assigned.
         created: Option<Arc<AppDefinition>>,
     },
     /// The deployment that a dry run has planned.
@@ -87,13 +90,15 @@ pub enum Answer {
 pub enum Refused {
     /// The body of the request is invalid.
     Request(Refusal),
-    /// The object that the message names does not exist.
+    /// The request refers to something that does not exist, such as an app or a task. The string is the error message.
     NotFound(String),
     /// The state of an object does not allow the request. For example, the object exists already.
     Conflict(String),
-    /// The state does not allow the request now, but will change by itself.
+    /// The request cannot be carried out now, but a later retry may succeed. For example, marathon-lite is not
+    /// connected to the master.
     Busy(String),
-    /// The request cannot be carried out. The message says why.
+    /// The request asks for something impossible, such as a rollback to a version in which the group did not exist. The
+    /// string is the error message.
     Argument(String),
     /// These deployments are changing the same apps or pods.
     Locked(Vec<DeploymentId>),
@@ -119,9 +124,11 @@ impl Action for Body {
             | Self::Acknowledge(_)
             // If the query overtook a launch, the master would answer that the task does not exist.
             | Self::Reconcile(_)
-            // A lower count must not overtake the launch that uses the kept room.
+            // A launch lowers the count of its demand. If the lower count reached the master before the launch, the
+            // master would stop holding back the resources that the launch needs.
             | Self::SetDemands(_)
-            // A revive must also clear the filter of the launch before it.
+            // A launch sets a filter on the resources that it leaves unused. A revive must reach the master after that
+            // launch, or it would not clear the filter.
             | Self::Revive
             | Self::Suppress
             | Self::Reply(..)

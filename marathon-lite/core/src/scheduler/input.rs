@@ -12,7 +12,7 @@ use proto_types::{AgentId, ReservationId, SchedulerEvent, TaskId};
 use serde_json::Value;
 use std::sync::Arc;
 
-/// Identifies a request until the core has answered it.
+/// Identifies a request. The core's reply carries the same id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId(pub u64);
 
@@ -30,7 +30,8 @@ pub enum Input {
         command: Command,
     },
     Scheduler(SchedulerEvent),
-    /// An operator has confirmed the report about a restore from a backup.
+    /// The store was restored from a backup, and an operator has now confirmed that. Run-once apps from the backup may
+    /// start again.
     ConfirmRestore,
     /// The master has answered [`super::Body::Reserve`] or [`super::Body::Unreserve`].
     Reservation {
@@ -52,7 +53,11 @@ pub enum Input {
         instance: TaskId,
         response: ReadinessResponse,
     },
-    /// The master's description of the agents that [`super::View::volume_agents_for`] has named.
+    /// The master's description of the agents that have volumes in use. [`super::View::volume_agents_for`] selects
+    /// these agents.
+    ///
+    /// The driver sends this before an edit. The core can then refuse the edit if a changed instance could no longer
+    /// start on the agent that has its data.
     VolumeAgents(Box<Scenario>),
     /// The master has answered [`super::Body::ListFreeResources`].
     FreeResources {
@@ -61,9 +66,11 @@ pub enum Input {
         /// The free resources, including those in offers.
         scenario: Box<Scenario>,
     },
-    /// The master has answered [`super::Body::ListCpuUsage`]: the busy processors of each task, in thousandths.
+    /// The master has answered [`super::Body::ListCpuUsage`]. Each value is a task's CPU use, where 1000 means one
+    /// fully used CPU.
     CpuUsage(std::collections::BTreeMap<TaskId, u64>),
-    /// The load balancers that the master lists, and whether each of them can report its traffic.
+    /// The load balancers that the master knows, by name. The value is true if the load balancer is up and reaches
+    /// marathon-lite, so that it can report its traffic.
     Balancers(std::collections::BTreeMap<String, bool>),
     /// The driver sends this several times a second, so that the core can act on deadlines.
     Tick,
@@ -83,51 +90,63 @@ pub enum Command {
         instances: Vec<TaskId>,
         /// Whether the apps are scaled down, so that the instances are not replaced.
         scale: bool,
-        /// Whether the instances give up their volumes and reservations. Such instances are not drained.
+        /// Whether to also release the instances' reservations and delete their volumes. If so, the kill does not wait
+        /// for load balancers to take the instances out of service.
         wipe: bool,
-        /// Whether conflicting deployments are cancelled, and the kill does not wait for load balancers.
+        /// Whether to kill the instances without waiting for load balancers to take them out of service. With `scale`,
+        /// this also cancels conflicting deployments.
         force: bool,
     },
-    /// A load balancer has drained an instance that is being killed, so it has no more connections to it.
+    /// An instance is being killed, and a load balancer reports that it has no more connections to that instance.
     TakenOut {
         /// The id of the instance, or of one of its tasks.
         task: TaskId,
         /// The name of the load balancer.
         balancer: String,
-        /// The number of load balancers that must report this before the instance is killed.
+        /// The total number of load balancers. Once this many have reported the instance, the core stops waiting for
+        /// its connections to end.
         balancers: u32,
     },
     /// Cancel a deployment.
     EndDeployment {
         id: DeploymentId,
-        /// Whether a new deployment reverts its changes. Otherwise they stay.
+        /// Whether to start a new deployment that undoes the changes of the cancelled one. If this is false, the
+        /// changes stay.
         revert: bool,
     },
-    /// Promote the canaries of a deployment that wait for promotion.
+    /// Let a deployment continue after it has started its canaries and paused. Canaries are the first instances of a
+    /// new version, which run before the other instances are replaced.
     Promote(DeploymentId),
     /// A load balancer says how much traffic it sends to apps.
     ReportTraffic { balancer: String, apps: std::collections::BTreeMap<PathId, super::Traffic> },
-    /// A load balancer names the unfinished releases that it could not serve.
+    /// A load balancer reports that it could not serve the new versions of these apps, and why. The core holds back the
+    /// rollout of such a version if the rollout is still in its trial period.
     ReportObjections { balancer: String, apps: std::collections::BTreeMap<PathId, super::Objection> },
-    /// A load balancer says why it does not serve these apps as their labels ask.
+    /// A load balancer reports that it does not route traffic to these apps in the way that their labels request. The
+    /// string gives the reason, which the core shows as a warning.
     ReportUnserved { balancer: String, apps: std::collections::BTreeMap<PathId, String> },
-    /// Spread the apps and pods at or below a path evenly. A command without a limit stops the rebalancing.
+    /// Move instances so that they are spread evenly over the agents. This applies to the app or pod at `path`, or to
+    /// everything in the group at `path`. If `max_per_hour` is `None`, the rebalancing stops.
     Rebalance { path: PathId, max_per_hour: Option<std::num::NonZeroU32> },
     /// Change a persistent volume.
     Volume(super::VolumeCommand),
     /// Reset an app's launch delay, so that it is launched at once despite earlier failures.
     ResetDelay(PathId),
-    /// A framework names all versions of secrets and configuration files that its jobs need.
+    /// A batch framework lists the versions of secrets and configuration files that its jobs still need, so that the
+    /// core keeps these versions. The list replaces that framework's previous list.
     HoldSecrets { framework: String, holds: crate::secrets::Holds },
     /// Change a secret or configuration file, and deploy the apps and pods that use it.
     Secret { name: crate::secrets::Name, change: super::SecretChange, force: Force },
 }
 
-/// Whether a change cancels the deployments that are in its way.
+/// Says whether a change may cancel the unfinished deployments that conflict with it.
+///
+/// A deployment whose migration has failed can be cancelled with any of these values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Force {
     Never,
-    /// The change cancels them only if each of them waits for a release that does not work.
+    /// The change cancels the conflicting deployments only if all of them are stuck because a new version of an app or
+    /// pod fails.
     IfFailing,
     Always,
 }
@@ -184,7 +203,8 @@ pub enum Edit {
     /// `POST /v2/rollback/{id}`, for an app, a pod or a group.
     RollBack {
         id: PathId,
-        /// Without a version, the rollback undoes the last release of the app or pod.
+        /// The version to return to. With `None`, an app or pod returns to the most recent earlier version that worked.
+        /// A group always needs a version.
         version: Option<Timestamp>,
     },
     /// `PUT /v2/apply`: one deployment makes apps, groups and pods match the definitions in the body.
