@@ -12,9 +12,11 @@ use std::{
     time::Duration,
 };
 
-/// If the session itself rejects a launch, it declines the offers, and the master may offer them again at once. After
-/// this many rejections in a row, the session asks the master to wait. Otherwise, a scheduler that repeats a mistake
-/// would be offered the same agent in an endless loop.
+/// How many times in a row the session may reject all tasks of an acceptance before it slows down the offers.
+///
+/// Up to this limit, the session returns the offers without a filter, so the master may offer the resources again at
+/// once. Above the limit, the session uses a filter, so the master waits. Otherwise, a scheduler that keeps making the
+/// same mistake would get and waste the same offer in a busy loop.
 const REJECTED_ACCEPTANCES_MAX: u32 = 16;
 
 /// A filter of zero seconds, which lets the master offer the resources again at once.
@@ -160,8 +162,10 @@ impl Session {
         self.decline_unused(accept, &refused);
     }
 
-    /// Declines the offers on which the master has rejected every task. The session has already forgotten these offers,
-    /// but the master may still count them as outstanding.
+    /// Declines an offer if the master has rejected all tasks that were launched on it.
+    ///
+    /// The session forgot the offer when it queued the Accept. But the master may still treat the offer as unanswered,
+    /// and would then not offer its resources to anyone else.
     fn decline_unused(&mut self, accept: &Accept, refused: &BTreeSet<TaskId>) {
         for acceptance in &accept.acceptances {
             let mut tasks = task_ids(std::slice::from_ref(acceptance)).peekable();
@@ -172,7 +176,11 @@ impl Session {
     }
 
     /// Handles an Accept that the master refused as a whole. Older masters do that if they cannot read one of the
-    /// tasks. The session merges unrelated Accepts into one call, so it sends the other tasks again.
+    /// tasks.
+    ///
+    /// One Accept may contain unrelated launches, because the session merges them. So if the refusal names the bad
+    /// part, the session rejects only that part, and sends the rest again. Otherwise, or if the Accept is
+    /// all-or-nothing, the session rejects all tasks.
     pub(crate) fn on_accept_refused(&mut self, mut accept: Accept, refusal: &Refusal) {
         let (kind, field) = match refusal {
             Refusal::Unauthorized(_) => (RejectionKind::Unauthorized, String::new()),
@@ -196,9 +204,14 @@ impl Session {
         }
     }
 
-    /// Decides what happens to the unanswered Accepts when a new session starts. If an Accept was never sent, its tasks
-    /// are rejected. If it was sent to an earlier leader, its tasks are reconciled. If it was sent to the current
-    /// leader, it stays for a retry, because that leader remembers its verdicts.
+    /// Deals with the unanswered Accepts after the master has started a new session for this scheduler.
+    ///
+    /// If an Accept was never sent, its offers are no longer valid, so its tasks are rejected.
+    ///
+    /// If an Accept was sent to an earlier leader, its tasks may or may not have been launched, so they are reconciled.
+    ///
+    /// If an Accept was sent to the current leader, it is kept for a retry. The retry is safe, because that leader
+    /// remembers how it has answered the Accept.
     pub(crate) fn resolve_old_accepts(&mut self) {
         let epoch = self.epoch;
         for (accept, sent) in self.calls.take_accepts(|sent| sent != Some(epoch)) {
@@ -226,8 +239,8 @@ impl Session {
         }
     }
 
-    /// Reconciles a task whose launch may have failed. The scheduler gets no event about the task until the master
-    /// answers.
+    /// Handles a launch for which the session does not know whether it has succeeded. The session asks the master for
+    /// the task's state, and tells the scheduler nothing until the master answers.
     fn on_outcome_unknown(&mut self, task: &TaskId) {
         if self.tasks.mark_unresolved(task) {
             self.queries.ask(task.clone(), self.tasks.agent_of(task), self.now, false);

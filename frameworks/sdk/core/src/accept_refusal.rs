@@ -7,8 +7,8 @@ use proto_types::{TaskId, scheduling::Accept};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RefusedPart {
     acceptance: usize,
-    /// The index of the refused launch, and the index of the refused task within that launch. If the task index is
-    /// `None`, the whole launch was refused. If this whole field is `None`, the whole acceptance was refused.
+    /// The refused part of the acceptance. `None` means the whole acceptance. `Some((0, None))` means all of launch 0.
+    /// `Some((0, Some(2)))` means task 2 of launch 0.
     launch: Option<(usize, Option<usize>)>,
 }
 

@@ -24,8 +24,10 @@ use std::{
     time::Duration,
 };
 
-/// The maximum number of calls from the ordered queue that may be in flight at once. A higher limit would not make the
-/// master faster, and a lower limit would leave the master idle.
+/// The maximum number of the scheduler's calls that may be in flight at once. A higher limit would not make the master
+/// faster, and a lower limit would leave the master idle.
+///
+/// Calls that bypass the queue, such as Acknowledge and Reconcile, do not count.
 const IN_FLIGHT_MAX: usize = 32;
 /// The maximum number of Acknowledge calls in flight. At the limit, the session collects further acknowledgements until
 /// the master answers one of these calls.
@@ -148,8 +150,10 @@ impl Calls {
         self.queue.push_front(Queued::Call(call));
     }
 
-    /// Returns the queued calls that new items of this kind may be merged into, newest first. These are the calls of
-    /// the same kind at the end of the queue, so the new items cannot overtake a call of another kind.
+    /// Returns the queued calls into which a new call of this kind may be merged, newest first.
+    ///
+    /// The search starts at the end of the queue, and stops at the first entry of another kind. Merging into a call
+    /// before that entry would let the new call overtake the entry.
     fn mergeable(&mut self, kind: Kind) -> impl Iterator<Item = &mut Outgoing> {
         self.queue.iter_mut().rev().take(SEARCHED_MAX).map_while(move |queued| match queued {
             Queued::Call(call) if call.kind() == Some(kind) => Some(call),
@@ -295,8 +299,10 @@ impl Calls {
 }
 
 impl Session {
-    /// When the session must next wake up to send a call. Calls that wait for a connection or for an answer do not
-    /// count. A tick could not send them, so the shell would tick in a busy loop.
+    /// When the session next needs a tick in order to send a call.
+    ///
+    /// This ignores calls that are blocked until a connection opens or an answer arrives. A tick cannot send such a
+    /// call. Its deadline would therefore stay in the past, and the shell would send ticks in a busy loop.
     pub(crate) fn calls_deadline(&self) -> Option<Monotonic> {
         if !self.link.is_open() {
             return None;

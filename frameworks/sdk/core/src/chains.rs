@@ -12,14 +12,19 @@ const CHAIN_TIME: Duration = Duration::from_millis(200);
 /// Maximum number of successors of one task.
 const SUCCESSORS_MAX: usize = 127;
 
-/// Tracks one scheduler's chains, each of which is a task with the successors queued behind it. The times that the
-/// caller passes may come from any monotonic clock.
+/// Tracks the chains of one scheduler. A chain is a task together with its successors, which wait on the agent and run
+/// one after the other.
+///
+/// The `now` arguments of the methods may come from any monotonic clock.
 #[derive(Debug, Default)]
 pub struct Chains {
     /// The chains that have not ended, indexed by the id of each chain's first task.
     active: BTreeMap<TaskId, Chain>,
-    /// How many successors a new task should get, estimated from the run time of the chain that ended last. The value
-    /// starts at 0, so tasks that run for long never get successors.
+    /// How many successors a new task should get. The value is estimated from the run time of the chain that ended
+    /// last.
+    ///
+    /// The value starts at 0, and only grows when short tasks have ended. So if all tasks are long, no task gets
+    /// successors.
     successors: usize,
     is_refused: bool,
 }
@@ -38,8 +43,11 @@ impl Chains {
         self.active.len()
     }
 
-    /// The number of successors to queue behind each newly launched task. When only a few tasks are left in the
-    /// scheduler's queue, this spreads them over the running chains, so that all chains end at about the same time.
+    /// The number of successors to queue behind each newly launched task. `queued` is the number of tasks that still
+    /// wait in the scheduler's queue.
+    ///
+    /// The result is at most `queued` divided by the number of running chains. The last tasks of the queue are
+    /// therefore shared among the chains, and all chains end at about the same time.
     #[must_use]
     pub fn successors(&self, queued: usize) -> usize {
         if self.is_refused { 0 } else { self.successors.min(queued / self.running().max(1)) }
@@ -71,7 +79,8 @@ impl Chains {
         }
         let took = now.saturating_sub(chain.launched_at).max(Duration::from_millis(1));
         let fit = (CHAIN_TIME.div_duration_f64(took) * chain.ran as f64) as usize;
-        // The next chain is at most twice as long as this chain, so that a few short tasks do not lead to long chains.
+        // `fit` tasks of this speed would run within `CHAIN_TIME`. But a few short tasks must not lead to long chains
+        // at once. So the length only grows up to twice the number of tasks that ran in this chain.
         let tasks = fit.min((self.successors + 1).max(2 * chain.ran));
         self.successors = tasks.saturating_sub(1).min(SUCCESSORS_MAX);
         self.active.remove(first);

@@ -23,7 +23,8 @@ pub struct Config {
     pub drain_policy: DrainPolicy,
     /// Whether the framework also gets offers below the master's minimum size.
     pub small_offers: bool,
-    /// Whether the master should keep resources that any scheduler has reserved out of this framework's offers.
+    /// Whether to leave out of this framework's offers all resources that a scheduler has reserved. Reservations that
+    /// operators have made are still offered.
     pub skips_reservations: bool,
     /// Whether the master identifies the framework by its name.
     pub by_name: bool,

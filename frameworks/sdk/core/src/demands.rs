@@ -33,9 +33,13 @@ impl Session {
         let has_other_periods = demands.iter().filter(is_period).ne(latest.demands.iter().filter(is_period));
         latest.demands = demands;
         self.schedule_demands();
-        // Two changes skip the usual delay. If `replaces` has a new task, the master must know that before the task's
-        // kill arrives. If a `period` has changed, the master must know that before any later request, because the
-        // scheduler takes the answer to such a request as confirmation of the period.
+        // The session normally waits a moment before it sends changed demands. In two cases, it queues them at once.
+        //
+        // First, a demand lists a new task in `replaces`. The scheduler may kill that task next. The master must get
+        // the demand before the kill, or it would not hold the task's resources back for the replacement.
+        //
+        // Second, a demand with a `period` has changed. The scheduler takes the master's answer to any later request as
+        // proof that the master knows the period. So the demand must arrive before that request.
         if (replaces_more || has_other_periods)
             && let Some(call) = self.take_demands()
         {
@@ -76,8 +80,10 @@ impl Session {
         self.demands.due = self.demands.latest.as_ref().map(|_| self.now);
     }
 
-    /// Puts the SetDemands call at the front of the queue. A new master must know the demands before it gets the kills
-    /// that the session repeats after a reconnect.
+    /// Puts the `SetDemands` call at the front of the queue.
+    ///
+    /// After a reconnect, the session repeats its kills, and a new master must get the demands before these kills.
+    /// Otherwise, the master would not hold a killed task's resources back for the demand that replaces the task.
     pub(crate) fn send_demands_first(&mut self) {
         if self.master_has_demands()
             && self.stopping.is_none()

@@ -6,7 +6,8 @@ use proto_types::{
     scheduling::{Call, Refusal, Reply, Subscribe},
 };
 
-/// An action for the shell. The shell must perform effects in order.
+/// An action for the shell, which is the code around the session that does the I/O. The shell must perform effects in
+/// order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
     OpenStream {
@@ -17,7 +18,7 @@ pub enum Effect {
     },
     /// Close an event stream and ignore its remaining events.
     CloseStream(StreamId),
-    /// Send a call to the master to which the most recent event stream was opened.
+    /// Send a call to a master. Use the master of the most recent [`Effect::OpenStream`].
     Call {
         call: CallId,
         session: SessionId,
@@ -57,7 +58,7 @@ pub enum Outcome {
     NeverConnected {
         message: String,
     },
-    /// Another scheduler with a higher incarnation number has taken over the framework.
+    /// Another scheduler has taken over the framework, for example because it has a higher incarnation number.
     Superseded {
         message: String,
         /// The other scheduler's incarnation number. This is only set if the master refused this scheduler's first

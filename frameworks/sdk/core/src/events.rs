@@ -30,8 +30,9 @@ impl Session {
                 self.on_subscribed(session, number, resumed);
             }
             Event::Standby { framework, heartbeat_interval } if !self.link.is_open() => {
-                // Remember the framework's id. A master that is restored from a backup may not know the framework's
-                // name, and this scheduler can then still find its tasks by the id.
+                // Remember the framework's id for the next subscription. If the master is restored from a backup, it
+                // may no longer know the framework's name. With the id, this scheduler can still find the framework's
+                // tasks.
                 self.config.framework.id = Some(framework.clone());
                 if self.link.stand_by(stream, heartbeat_interval, self.now) {
                     self.deliver(SchedulerEvent::Standby(framework));
@@ -52,8 +53,11 @@ impl Session {
         }
     }
 
-    /// Returns whether `number` is the next expected event number, and if so, records it. A number that was already
-    /// seen is ignored. If events are missing, the session reconnects and resumes the stream.
+    /// Checks the number of a new event, and returns whether the caller should handle the event.
+    ///
+    /// If the event is the next one in order, this records its number and returns true. If the event is a duplicate,
+    /// this returns false. If earlier events are missing, this also returns false, and the session reconnects to get
+    /// the missing events.
     fn is_next(&mut self, number: u64) -> bool {
         let Some(subscription) = &mut self.subscription else {
             debug_assert!(false, "numbered events are only read from an open stream, which has a subscription");
@@ -102,8 +106,10 @@ impl Session {
         self.begin_session(is_first);
     }
 
-    /// Starts a session that does not resume an earlier session. This rescinds all offers, resolves or retries the
-    /// unanswered calls, and reconciles all tasks.
+    /// Starts over after a subscription that did not resume the previous one.
+    ///
+    /// The scheduler is told that all its offers are rescinded. Calls that have no answer are sent again, except for
+    /// launches, which `resolve_old_accepts` handles. Then the session reconciles all tasks.
     fn begin_session(&mut self, is_first: bool) {
         let offers: Vec<OfferId> = std::mem::take(&mut self.offers).into_keys().collect();
         if !offers.is_empty() {

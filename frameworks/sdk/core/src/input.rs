@@ -27,8 +27,8 @@ pub struct StreamId(pub u64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId(pub u64);
 
-/// Identifies a request whose answer the scheduler waits for. The answer carries the same ticket. The shell assigns the
-/// numbers.
+/// A number that matches an answer to the scheduler's request. The shell chooses a ticket for each [`UserCall::Ask`],
+/// and gets the same ticket back in [`crate::Effect::Answer`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
@@ -105,15 +105,17 @@ pub enum UserCall {
     SetRoles(Vec<Role>),
     /// Replace the list of demands, which tells the master about the tasks that wait for resources.
     SetDemands(Vec<Demand>),
-    /// From now on, let the master ask the scheduler to end tasks whose resources other frameworks are waiting for.
+    /// From now on, the master may ask the scheduler to end tasks when other frameworks are waiting for resources.
     ReleaseOnRequest,
     Kill {
         tasks: Vec<TaskId>,
         /// How much time the tasks get to stop.
         policy: KillPolicy,
     },
-    /// Acknowledge a task's update, and the earlier updates of that task from the same source. The agent and the master
-    /// count as separate sources. Only use this call if explicit acknowledgements are turned on.
+    /// Acknowledge an update of a task. Only use this call if explicit acknowledgements are turned on.
+    ///
+    /// A task's updates come from two sources: its agent and the master. The call also acknowledges the task's earlier
+    /// updates from the same source, but not those from the other source.
     Acknowledge {
         task: TaskId,
         sequence: u64,
@@ -141,7 +143,7 @@ pub enum Question {
     Explain(Subject),
     /// Sends bytes to an executor, at most once.
     Message { agent: AgentId, executor: ExecutorId, data: Vec<u8> },
-    /// Changes a running task of the built-in executor, at most once.
+    /// Changes a running task that uses the built-in executor. If the call is lost, the session does not repeat it.
     ControlTask { agent: AgentId, control: TaskControl },
     /// Shuts a custom executor down, at most once.
     ShutdownExecutor { agent: AgentId, executor: ExecutorId },

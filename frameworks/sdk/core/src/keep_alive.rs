@@ -4,8 +4,10 @@ use crate::{Effect, Session, outgoing::Outgoing};
 use proto_types::{stored_state::KEEP_ALIVE_INTERVAL, time::Monotonic};
 
 impl Session {
-    /// Sends a KeepAlive if one is due. The shell calls this after each of the scheduler's handlers, because the
-    /// session gets no other input while the scheduler works through a long batch of events.
+    /// Sends a `KeepAlive` call if one is due. The shell calls this after each of the scheduler's handlers.
+    ///
+    /// A tick normally triggers the `KeepAlive`. But the session gets no ticks while the scheduler works through a long
+    /// batch of events.
     pub fn keep_alive(&mut self, now: Monotonic) -> Vec<Effect> {
         self.now = now;
         if self.link.is_open() {

@@ -54,14 +54,17 @@ use updates::Acknowledgements;
 /// resend the unacknowledged updates.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a teardown may take. This is longer than [`STOP_TIMEOUT`], because only the master's answer proves that the
-/// master has stored the teardown.
+/// How long the session waits for the master to confirm a teardown.
+///
+/// This is longer than [`STOP_TIMEOUT`], because giving up does more harm here. Without the confirmation, the scheduler
+/// cannot know whether its framework was removed.
 const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 
 #[derive(Debug)]
 pub struct Session {
     config: Config,
-    /// Whether the framework may have existed before this scheduler started.
+    /// Whether the framework may have existed before this scheduler started. If so, it may already have tasks, so the
+    /// session asks the master for all tasks after the first subscription.
     adopted: bool,
     /// The highest epoch seen so far. The session ignores a master whose epoch is lower.
     epoch: Epoch,
@@ -79,7 +82,7 @@ pub struct Session {
     state: stored_state::StoredState,
     long_wait: Option<long_waits::LongWait>,
     demands: demands::Demands,
-    /// How many times in a row the scheduler has accepted offers with tasks that all failed the session's own checks.
+    /// How many times in a row the session has rejected all tasks of an acceptance, without sending them to the master.
     rejected_acceptances: u32,
     stopping: Option<Stopping>,
     started: Option<Monotonic>,

@@ -27,8 +27,10 @@ const REPORT_DELAY: Duration = Duration::from_secs(2);
 /// While there is no subscription, the session tells the scheduler at this interval that it is still disconnected.
 const REPORT_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Older masters do not report that another scheduler has taken over. They only replace the stream. So the session
-/// assumes a takeover if its stream is replaced this many times in a row.
+/// If the master replaces this scheduler's event stream by a newer stream this many times in a row, the session assumes
+/// that another scheduler has taken over.
+///
+/// The session must guess, because older masters do not report a takeover.
 const REPLACEMENTS_MAX: u32 = 3;
 
 /// How many redirects to another master the session follows in a row before it pauses. The limit is needed because
@@ -139,8 +141,11 @@ impl Link {
         self.state = State::Open { stream, heartbeat, last_seen: now };
     }
 
-    /// Handles the master's message that this scheduler is a standby, by extending the timeout of the subscription.
-    /// Returns whether this is the first such message on this stream.
+    /// Handles the master's message that this scheduler is a standby. Returns whether this is the first such message on
+    /// this stream.
+    ///
+    /// A standby's subscription stays unconfirmed until the standby takes over. Each message therefore extends the
+    /// subscription's timeout.
     pub(crate) fn stand_by(&mut self, stream: StreamId, heartbeat: Duration, now: Monotonic) -> bool {
         let is_first_on_stream = self.answered_stream != Some(stream);
         self.record_answer(stream);
@@ -294,7 +299,8 @@ impl Session {
         }
     }
 
-    /// Makes the next subscription start a new session instead of resuming the current session.
+    /// Makes the next subscription start from scratch. Normally, a subscription asks the master to resume the event
+    /// stream after the last event that has arrived.
     pub(crate) fn disable_resume(&mut self) {
         if let Some(subscription) = &mut self.subscription {
             subscription.resumable = false;

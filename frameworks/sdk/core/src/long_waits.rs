@@ -5,9 +5,11 @@ use crate::{Effect, Session};
 use proto_types::{AgentId, TaskId, time::Monotonic};
 use std::time::Duration;
 
-/// How long the master may keep answering `Recovering` before the session warns for the first time. Agents normally
-/// reconnect within seconds of a failover. If no `Recovering` answer arrives for this long, the session considers the
-/// wait to be over.
+/// The session warns for the first time when the master has been answering `Recovering` for this long. Agents normally
+/// reconnect within seconds of a failover.
+///
+/// The same duration also decides when a wait is over. If no `Recovering` answer arrives for this long, the next one
+/// counts as the start of a new wait.
 const WARN_AFTER: Duration = Duration::from_secs(60);
 const WARN_EVERY: Duration = Duration::from_secs(600);
 

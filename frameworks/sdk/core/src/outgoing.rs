@@ -29,8 +29,10 @@ pub(crate) enum Outgoing {
 /// A class of calls that have the same result in any order. Calls of the same kind may therefore be in flight together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Accept, Decline and SetDemands. Their order does not matter, because the scheduler answers each offer only once,
-    /// and each list of demands has a version number.
+    /// Accept, Decline and `SetDemands`.
+    ///
+    /// An Accept and a Decline never refer to the same offer, so their order does not matter. Each list of demands has
+    /// a version number, so the master can tell which list is the latest.
     OffersAndDemands,
     Kills,
     /// Changes of running tasks. Their order does not matter, because they are numbered and the highest number wins.
@@ -39,8 +41,8 @@ pub(crate) enum Kind {
     Messages,
     /// Calls that only read, and change nothing in the master.
     Questions,
-    /// Calls whose order matters. Such a call is never in flight together with any other call from the ordered queue,
-    /// not even with another `Alone` call.
+    /// Calls whose order matters. The session only sends such a call when all earlier queued calls are answered. Later
+    /// queued calls, even other `Alone` calls, wait until this call is answered.
     Alone,
 }
 

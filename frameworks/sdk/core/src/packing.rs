@@ -63,8 +63,10 @@ impl Packing {
     }
 }
 
-/// Whether a need for this kind of resource can only be met by exactly the same kind. That is true for a persistent
-/// volume, and for a resource of a dynamic reservation.
+/// Whether a task that asks for this kind of resource must get exactly this kind.
+///
+/// That is the case if the task asks for a specific persistent volume, or for a reservation with a specific id. Any
+/// other request can be met from reserved or unreserved resources of the same name.
 fn needs_exact_match(kind: &Kind) -> bool {
     kind.volume.is_some() || kind.reservation.as_ref().is_some_and(|reservation| reservation.id.is_some())
 }

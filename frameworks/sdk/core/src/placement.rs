@@ -30,8 +30,10 @@ pub enum Strategy {
 #[error("must be spread, binpack or random, but is '{}'", .0.escape_debug())]
 pub struct UnknownStrategy(String);
 
-/// What a strategy knows about an agent. The scarcer of CPUs and memory decides how full the agent is: a strategy uses
-/// the smaller of the two free fractions.
+/// What a strategy knows about an agent.
+///
+/// A strategy judges how full an agent is by the scarcer of its CPUs and its memory. For example, an agent with 50% of
+/// its CPUs and 20% of its memory free counts as 20% free.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Candidate {
     tasks: u64,
@@ -52,7 +54,8 @@ pub struct Score(u64, [u64; 3]);
 pub struct Ranking {
     strategy: Strategy,
     generator: Generator,
-    /// The score of the candidate that got the last task. Only the strategy `Random` uses this field.
+    /// The score that the most recently chosen candidate had when it was chosen. The strategy `Random` adds a random
+    /// number to this value to get a candidate's next score. Other strategies ignore it.
     reached: u64,
     scores: BTreeMap<usize, Score>,
     order: BTreeSet<(Score, usize)>,
@@ -155,9 +158,13 @@ impl Ranking {
             self.reached = reached;
             self.remove(number);
         }
-        // With `Random`, each candidate waits a random time for its next turn, and its score is the end of that wait.
-        // The waits are exponentially distributed, so time already waited gives no advantage. Every candidate is
-        // therefore equally likely to be next, and the other candidates can keep their scores.
+        // `Random` works like a set of timers. Each candidate's score is the time at which its timer expires, and
+        // `reached` is the current time. The candidate whose timer expires first gets the next task, and then starts a
+        // new timer.
+        //
+        // The timers' durations are exponentially distributed. With that distribution, a timer that has run for long is
+        // no more likely to expire next than a new timer. So all candidates have the same chance, although only this
+        // candidate gets a new score.
         let score = self.strategy.score(candidate, || self.reached.saturating_add(self.generator.interval()));
         self.scores.insert(number, score);
         self.order.insert((score, number));
@@ -204,8 +211,10 @@ impl Generator {
         mixed ^ (mixed >> 31)
     }
 
-    /// Returns an exponentially distributed number: the negative logarithm of a uniformly distributed number, with 24
-    /// binary places. The calculation uses only integers, so that it gives the same result on every machine.
+    /// Returns an exponentially distributed random number.
+    ///
+    /// The result is `-log2(u)` for a uniformly random `u` between 0 and 1, as a fixed-point number with 24 fractional
+    /// bits. The calculation uses only integers, so that it gives the same result on every machine.
     fn interval(&mut self) -> u64 {
         let number = self.number().max(1);
         let zeros = number.leading_zeros();

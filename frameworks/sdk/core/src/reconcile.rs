@@ -173,14 +173,14 @@ impl Session {
     }
 
     fn on_answers_about_tasks(&mut self, mut sent: BTreeMap<TaskId, SentQuery>, answers: Vec<Answer>, more: bool) {
-        // If answers are only missing because they did not fit into the reply, repeat the remaining queries without a
-        // pause.
+        // If the master has left some queries unanswered only because its reply was full, ask again at once. Otherwise,
+        // wait before the retry.
         let pause = if more && !answers.is_empty() { Duration::ZERO } else { UNANSWERED_RETRY };
         for answer in answers {
             let Some(SentQuery { agent, is_requested, version }) = sent.remove(answer.task()) else { continue };
             match answer {
-                // Name the task's agent again in the retry. Without the agent's id, the master could only answer once
-                // all of its agents have reconnected.
+                // The master does not know the task's state yet, so ask again later, and name the same agent. Without
+                // an agent in the query, the master could only answer once all of its agents have reconnected.
                 Answer::Recovering { task, retry_after } if agent.is_some() => {
                     self.warn_of_long_wait(&task, agent.as_ref());
                     self.queries.ask(task, agent, self.now + retry_after, is_requested);
@@ -191,8 +191,10 @@ impl Session {
         self.queries.retry(SentQueries::Tasks(sent), self.now + pause);
     }
 
-    /// Handles the master's answer about one task. If the query named this task, `version_when_sent` is the query's
-    /// [`SentQuery::version`]. Otherwise, it is `None`.
+    /// Handles the master's answer about one task.
+    ///
+    /// If the session has asked about this specific task, `version_when_sent` holds the [`SentQuery::version`] of that
+    /// query. It is `None` if the answer is part of a list of all tasks, or of the reply to a Kill.
     pub(crate) fn on_answer(&mut self, answer: Answer, is_requested: bool, version_when_sent: Option<Option<u64>>) {
         let status = match answer {
             Answer::Status(status) => status,
@@ -204,8 +206,9 @@ impl Session {
         };
         self.note_answer(&status.task);
         if status.state == TaskState::Unreachable {
-            // Ask about an unreachable task again later. The master may have no record of the task, and would then send
-            // no update if the agent returns without the task.
+            // Keep asking about an unreachable task, because an update may never come. Suppose that the master has no
+            // record of the task, and the agent returns without the task. Then neither of them knows the task, so
+            // neither sends an update.
             self.queries.ask(status.task.clone(), status.agent.clone(), self.now + UNREACHABLE_RETRY, false);
         }
         let Some(task) = self.tasks.get(&status.task) else { return self.deliver_answer(status) };

@@ -20,9 +20,11 @@ enum TaskList {
     #[default]
     Complete,
     Asked,
-    /// The list may lack tasks, because the master was still waiting for agents to reconnect. The session polls until
-    /// that wait is over. `poll` holds the time of the next query, and the last task in the list so far. The query asks
-    /// only for the page after that task, which is cheap.
+    /// The list may lack tasks, because the master was still waiting for agents to reconnect.
+    ///
+    /// The session repeats a query until the master stops waiting, and then asks for the whole list again. To keep the
+    /// repeated query cheap, it only asks for the tasks after the last task in the list. `poll` holds the time of the
+    /// next query, and the id of that last task.
     Incomplete {
         poll: Option<(Monotonic, Option<TaskId>)>,
     },
@@ -54,7 +56,10 @@ impl Session {
         }
     }
 
-    /// Records that a page of the list of all tasks has arrived. `last` is the last task of the list so far.
+    /// Records that the master has sent one page of its list of all tasks.
+    ///
+    /// `last` is the id of the last task in the pages so far. `more` says that further pages follow. `incomplete` says
+    /// that the master is still waiting for agents to reconnect.
     pub(crate) fn record_page(&mut self, last: Option<TaskId>, more: bool, incomplete: bool) {
         let Some(awaited) = &mut self.awaited else { return };
         match awaited.list {
@@ -84,8 +89,10 @@ impl Session {
         }
     }
 
-    /// Delivers [`SchedulerEvent::Reconciled`] if no answer is missing. This function runs after the scheduler's
-    /// handlers, so that the event also waits for the queries that these handlers have made.
+    /// Delivers [`SchedulerEvent::Reconciled`] once the master has answered all reconciliation queries.
+    ///
+    /// The session calls this after the scheduler's handlers have run. A handler may make queries of its own, and the
+    /// event must wait for their answers too.
     pub(crate) fn report_if_reconciled(&mut self) {
         let is_done = |awaited: &mut Awaited| awaited.tasks.is_empty() && matches!(awaited.list, TaskList::Complete);
         if self.awaited.take_if(is_done).is_some() {

@@ -63,7 +63,8 @@ impl Session {
                 let result = Err(Unanswered::Lost(message.to_owned()));
                 self.out.push(Effect::Answer { ticket, result });
             }
-            // These calls need no retry here, because the session sends them again whenever they are due.
+            // `send_due_calls` repeats these two calls by itself. It sends the current write of the state until the
+            // master has confirmed it, and it sends a `KeepAlive` at regular intervals.
             Outgoing::WriteState { .. } | Outgoing::KeepAlive => {}
             Outgoing::Acknowledge(batch) => self.acknowledgements.retry(batch),
             Outgoing::Reconcile(queries) => self.queries.retry(queries, self.now),
@@ -109,8 +110,11 @@ impl Session {
         }
     }
 
-    /// Handles the reply to a Kill, which lists the killed tasks that the master does not know. If `more` is true, that
-    /// list is incomplete, so the session reconciles all other killed tasks.
+    /// Handles the reply to a Kill. `killed` lists the tasks in the call, and `answers` covers those of them that the
+    /// master does not know.
+    ///
+    /// If `more` is true, `answers` is incomplete. The session then asks the master about each killed task that has no
+    /// answer.
     fn on_unknown_tasks(&mut self, mut killed: Vec<TaskId>, answers: Vec<Answer>, more: bool) {
         let answered: BTreeSet<&TaskId> = answers.iter().map(Answer::task).collect();
         killed.retain(|task| !answered.contains(task));

@@ -12,7 +12,8 @@ use proto_types::{
 
 #[derive(Debug, Default)]
 pub(crate) struct StoredState {
-    /// The version and the entries that have arrived on the current stream so far.
+    /// The master sends the stored state in parts before it confirms a subscription. This field holds the state's
+    /// version, and the entries from the parts that have arrived so far.
     received: Option<(u64, Entries)>,
     /// The latest version of the state that the master has stored. This is `None` until this scheduler first becomes
     /// the active scheduler.

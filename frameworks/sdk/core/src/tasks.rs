@@ -38,8 +38,8 @@ pub(crate) struct Task {
     /// A counter that grows with each change of the task. If the counter has grown since a reconciliation query was
     /// sent, the answer to that query may be outdated.
     pub(crate) version: u64,
-    /// The kill policy, if the scheduler has killed the task. After several kills, this holds the shortest drain time
-    /// and the shortest grace period that any of the kills asked for.
+    /// If the scheduler has asked to kill the task, this is the policy for the kill. If the scheduler has asked several
+    /// times, the shortest drain time and the shortest grace period apply.
     kill: Option<KillPolicy>,
 }
 
@@ -116,22 +116,24 @@ impl Tasks {
         self.by_id.insert(task, Task::new(Phase::Launching, agent));
     }
 
-    /// Records that the master accepted the launch. If the scheduler has killed the task while the launch was pending,
-    /// returns the kill policy, and the caller must send the kill now.
+    /// Records that the master has accepted the task's launch.
+    ///
+    /// The scheduler may have asked to kill the task while the launch was pending. That kill was held back. In this
+    /// case, the function returns the kill's policy, and the caller must send the kill now.
     pub(crate) fn mark_accepted(&mut self, task: &TaskId) -> Option<KillPolicy> {
         let task = self.by_id.get_mut(task)?;
         if !matches!(task.phase, Phase::Launching | Phase::Unresolved) {
             return None;
         }
         task.phase = Phase::Accepted;
-        // A reconciliation query that was sent before the master accepted the launch may have missed the task. Raising
-        // the version marks the answer to such a query as outdated.
+        // A reconciliation query may have reached the master before the launch did. Its answer would wrongly say that
+        // the task is unknown. Raise the version, so that the session discards that answer as outdated.
         task.version += 1;
         task.kill
     }
 
-    /// Forgets a task that was never launched. Returns false if the task is not tracked, or if a status update shows
-    /// that the task was launched.
+    /// Forgets a task whose launch has failed, and returns whether the task was removed. If the task already has a
+    /// status update, it was launched after all, so the session keeps it.
     pub(crate) fn forget_unreported(&mut self, task: &TaskId) -> bool {
         let unreported = self.by_id.get(task).is_some_and(|task| !matches!(task.phase, Phase::Reported { .. }));
         if unreported {
@@ -140,8 +142,10 @@ impl Tasks {
         unreported
     }
 
-    /// Records that the outcome of the launch is unknown. Returns false if the task is not tracked, or is known to be
-    /// launched.
+    /// Records that the session does not know whether the task's launch has succeeded. Returns true if the caller must
+    /// reconcile the task.
+    ///
+    /// Returns false if the session does not track the task, or already knows that the launch has succeeded.
     pub(crate) fn mark_unresolved(&mut self, task: &TaskId) -> bool {
         let Some(task) = self.by_id.get_mut(task) else { return false };
         let unknown = matches!(task.phase, Phase::Launching | Phase::Unresolved);
@@ -218,9 +222,12 @@ impl Tasks {
                 return Admission::Drop;
             }
             task.delivered[index] = status.sequence;
-            // A reconciliation answer may report a task's end before the terminal update arrives. If the scheduler
-            // acknowledges updates itself, deliver the terminal update anyway. The acknowledgement makes the agent
-            // forget the task, so it must wait until the scheduler has stored the task's end.
+            // The scheduler may already know from a reconciliation that the task has ended. The session then normally
+            // acknowledges the terminal update without delivering it.
+            //
+            // With explicit acknowledgements, the session delivers the update anyway, so that the scheduler chooses
+            // when to acknowledge it. That matters because the agent forgets the task after the acknowledgement, and
+            // the scheduler may need to store the task's end first.
             let repeats_end = matches!(task.phase, Phase::Reported { state, .. } if state == status.state);
             if task.has_ended() && !(is_explicit && repeats_end) {
                 return Admission::AfterEnd;

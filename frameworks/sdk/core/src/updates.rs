@@ -99,8 +99,8 @@ impl Session {
         }
     }
 
-    /// Queues the acknowledgements that were waiting for the master to store the framework's state up to version
-    /// `stored`.
+    /// Call this when the master has stored version `stored` of the framework's state. Queues the acknowledgements that
+    /// were waiting for this version or an earlier one.
     pub(crate) fn release_acknowledgements(&mut self, stored: u64) {
         while let Some((_, task, sequence)) =
             self.acknowledgements.unstored.pop_front_if(|(version, ..)| *version <= stored)
