@@ -2,7 +2,7 @@
 
 use proffer_framework::{Context, Framework, Offer, Scheduler, TaskState, TaskStatus, task};
 
-/// Runs three tasks, tells what becomes of them, and ends.
+/// Launches three tasks, prints their status updates, and then removes the framework.
 #[derive(Default)]
 struct Hello {
     launched: u32,

@@ -130,11 +130,15 @@ impl TryFrom<Builder> for Framework {
 }
 
 impl Builder {
-    /// Sets the address of any master as `host:port`, or several addresses separated by commas. The driver finds the
-    /// leader through these masters. It also learns the addresses of the other masters, and stores them. With the
-    /// feature `zookeeper`, `zk://host:port[,host:port ...]/path` also works. The default is `PROFFER_MASTER`, or else
-    /// the masters of the latest `proffer login`. Without either, the driver uses 127.0.0.1:5050, unless another
-    /// person's cluster listens there.
+    /// Sets the address of any master as `host:port`, or several addresses separated by commas. With the feature
+    /// `zookeeper`, `zk://host:port[,host:port ...]/path` also works.
+    ///
+    /// The driver finds the leader through these masters. It also learns the addresses of the other masters, and stores
+    /// them for later.
+    ///
+    /// The default is `PROFFER_MASTER`, or else the masters of the latest `proffer login`. If neither is set, the
+    /// driver uses 127.0.0.1:5050. It does not use that address if the server there belongs to another person's Unix
+    /// account.
     #[must_use]
     pub fn master(mut self, addresses: impl Into<String>) -> Self {
         self.masters.push(addresses.into());
@@ -211,17 +215,21 @@ impl Builder {
         self
     }
 
-    /// Also asks for offers that have no CPUs and no memory, such as an offer of only the ports of a full agent. Use
-    /// this to start an executor on every agent.
+    /// Also asks for offers that have no CPUs and no memory. For example, an agent whose CPUs and memory are all in use
+    /// may still have free ports.
+    ///
+    /// Use this if the scheduler needs an offer from every agent, for example to start an executor on each of them.
     #[must_use]
     pub fn small_offers(mut self) -> Self {
         self.small_offers = true;
         self
     }
 
-    /// Asks the master not to offer this framework the resources that schedulers have reserved. Use this if the
-    /// scheduler launches tasks on whatever it is offered. The framework is still offered the reservations of
-    /// operators.
+    /// Leaves resources that any scheduler has reserved out of this framework's offers. Resources that an operator has
+    /// reserved are still offered.
+    ///
+    /// Use this if the scheduler launches tasks on whatever it is offered. Its tasks could otherwise occupy resources
+    /// that another scheduler has reserved.
     #[must_use]
     pub fn skip_reservations(mut self) -> Self {
         self.skips_reservations = true;
@@ -235,9 +243,11 @@ impl Builder {
         self
     }
 
-    /// Sets what happens to the framework's tasks when their agent drains. With any policy but the default, the driver
-    /// calls [`Scheduler::agent_notices`]. Default: the master kills the tasks. Masters older than release 0.3 always
-    /// kill the tasks.
+    /// Sets what happens to the framework's tasks when an operator drains their agent. Default: the master kills the
+    /// tasks.
+    ///
+    /// If you choose another policy, the driver tells you about drains in [`Scheduler::agent_notices`]. Masters older
+    /// than release 0.3 ignore the policy, and always kill the tasks.
     #[must_use]
     pub fn drain_policy(mut self, policy: DrainPolicy) -> Self {
         self.drain_policy = policy;
@@ -272,8 +282,9 @@ impl Builder {
 
     /// Turns off automatic acknowledgements. The scheduler must call [`crate::Context::acknowledge`] for its updates.
     ///
-    /// A reconciliation answer may report a task's end before the task's terminal update arrives. The scheduler then
-    /// still gets the terminal update, so that the scheduler decides when that update is acknowledged.
+    /// With this setting, the scheduler may hear twice that a task has ended: first in the answer to a reconciliation,
+    /// and then in the task's terminal update. The driver delivers that update too, because the scheduler must
+    /// acknowledge it.
     #[must_use]
     pub fn explicit_acknowledgements(mut self) -> Self {
         self.explicit_acknowledgements = true;

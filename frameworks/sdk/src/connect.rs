@@ -126,8 +126,10 @@ fn parse_election(_: &str) -> Result<String, String> {
 }
 
 /// Returns a connection to a master. The connection opens on first use. If a token is available, the connection uses
-/// TLS and sends the token. The token comes from `PROFFER_TOKEN`, the file in `PROFFER_TOKEN_FILE`, `proffer login`, or
-/// the task that runs this program.
+/// TLS and sends the token.
+///
+/// The token comes from `PROFFER_TOKEN`, from the file that `PROFFER_TOKEN_FILE` names, or from `proffer login`. If
+/// this program runs as a task in the cluster, it can also use that task's token.
 #[must_use]
 pub fn channel(master: &MasterAddress) -> Channel {
     let endpoint = proffer_client::channel::endpoint(master.as_str())

@@ -81,8 +81,10 @@ impl Context<'_> {
         self.decline_for([offer.id.clone()], REFUSE_DEFAULT);
     }
 
-    /// Declines offers. For the time `refuse`, the master only offers such an agent to the framework again if the agent
-    /// has more free resources than the declined offer had.
+    /// Declines offers, and asks the master not to repeat them for the duration `refuse`.
+    ///
+    /// During that time, the master only offers one of these agents to the framework again if the agent has more free
+    /// resources than its declined offer had.
     pub fn decline_for(&mut self, offers: impl IntoIterator<Item = OfferId>, refuse: Duration) {
         self.calls.push(UserCall::Decline { offers: offers.into_iter().collect(), filters: Filters { refuse } });
     }

@@ -31,11 +31,15 @@ use tonic::transport::Channel;
 /// The maximum number of inputs that the driver handles in one batch. The scheduler's calls from one batch are merged,
 /// so larger batches lead to fewer calls to the master.
 const BATCH_MAX: usize = 256;
-/// How long the driver looks for a leader. This is shorter than the session's timeout for a subscription.
+/// How long the driver looks for a leader.
+///
+/// This is shorter than the session's timeout for a subscription. The search therefore normally ends first, and can
+/// report why it has found no leader.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(8);
 /// The maximum number of queued inputs. When the queue is full, the driver stops reading the event stream.
 const INPUTS_MAX: usize = 1024;
-/// How long the driver pauses in the middle of a batch of events, so that the async runtime can send a KeepAlive.
+/// How long the driver sleeps after it has started a `KeepAlive` call in the middle of a batch of events. A
+/// single-threaded async runtime can only send the call while the driver sleeps.
 const KEEP_ALIVE_PAUSE: Duration = Duration::from_millis(10);
 
 /// The result of a search for the leader, together with the subscription that the driver sends once the leader is
@@ -211,8 +215,10 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         }
     }
 
-    /// Sends a KeepAlive if one is due. Otherwise, the master would take the scheduler for dead during a batch with
-    /// many slow handlers.
+    /// Sends a `KeepAlive` call if one is due.
+    ///
+    /// A batch with many slow handlers can take a long time. If the master heard nothing from a named framework's
+    /// scheduler during that time, it would assume that the scheduler is dead.
     async fn keep_alive(&mut self) {
         if !self.is_named {
             return;
@@ -227,8 +233,10 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         }
     }
 
-    /// Starts to look for the leader, so that the driver can open the event stream to the leader. `master` is either
-    /// one of the configured addresses or the address of a known leader.
+    /// Starts to open an event stream. The first step is a search for the leader, which runs in the background.
+    ///
+    /// If `master` is not one of the configured addresses, the session has learned that it is the leader's address. The
+    /// search then tries that address first.
     fn open(&mut self, stream: StreamId, master: &str, subscribe: Subscribe) {
         self.streams.clear();
         self.awaiting_leader = Some(stream);

@@ -50,7 +50,8 @@ impl Handle {
 
     /// Makes the driver call [`crate::Scheduler::woken`] soon. The driver may merge several wake-ups into one.
     pub fn wake(&self) {
-        // If the queue is full, the wake-up is dropped. That does no harm, because the queued commands wake the driver.
+        // If the command queue is full, this wake-up is dropped. The driver still wakes up to handle the queued
+        // commands, but it only calls `woken` if one of them is a wake-up.
         let _ = self.commands.try_send(Command::Wake);
     }
 
@@ -122,7 +123,10 @@ impl Handle {
         self.ask(Question::Stored).await.map(drop)
     }
 
-    /// Releases a reservation and deletes the data on its volumes. A named framework must destroy the volumes first.
+    /// Releases a reservation and deletes the data on its volumes.
+    ///
+    /// For a [named](crate::Builder::named) framework, the master refuses to release a reservation that still has
+    /// volumes. Call [`Self::destroy_volume`] for each volume first.
     ///
     /// # Errors
     /// The master refused, for example because a task uses the reservation, or the driver has stopped.

@@ -11,7 +11,8 @@ use proto_types::{SchedulerEvent, TaskId, scheduling::Reply, time::Monotonic};
 use std::collections::HashMap;
 use tokio::sync::oneshot;
 
-/// The reserved request id with which a [`crate::TaskQueue`] asks the master whether the next queued task can ever run.
+/// A [`crate::TaskQueue`] asks the master whether the queue's next task can ever run. That request always uses this
+/// ticket, so that the driver can recognise the answer.
 pub(crate) const QUEUE_TICKET: Ticket = Ticket(u64::MAX);
 
 /// The reserved request ids for calls that a handler makes through its [`Context`]. If the master refuses such a call,
@@ -32,14 +33,15 @@ pub(crate) struct Handlers {
     masters: String,
     /// Whether the scheduler is subscribed, according to the last event that the scheduler got.
     subscribed: bool,
-    /// Whether the driver has passed an event or an expired timer to the scheduler since the last call of
-    /// [`Scheduler::after_events`].
+    /// Whether the driver must call [`Scheduler::after_events`] at the end of this batch. That is the case once the
+    /// scheduler has got an event, an expired timer or a wake-up.
     has_delivered: bool,
     calls: Vec<UserCall>,
     state: Option<State>,
     answers: HashMap<Ticket, oneshot::Sender<Result<Reply, Unanswered>>>,
     next_ticket: u64,
-    /// The queued task about which a task queue last asked the master, in a request with [`QUEUE_TICKET`].
+    /// A task queue asks the master whether its next task can ever run. This is the id of that task, which the warning
+    /// needs if the answer is no.
     queue_head: Option<TaskId>,
     queues: crate::queues::Queues,
 }

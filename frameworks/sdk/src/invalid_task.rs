@@ -14,8 +14,9 @@ pub enum InvalidTask {
         #[source]
         source: InvalidId,
     },
-    /// An amount is negative, not a number, too large or implausibly small. This variant also reports that the task has
-    /// no command. In that case, `value` is empty.
+    /// An amount is negative, not a number, too large or implausibly small.
+    ///
+    /// A task without a command also gets this error, with an empty `value`.
     #[error("{}", amount_message(.name, .value))]
     Amount {
         /// The name of the resource or field.

@@ -13,8 +13,8 @@ pub fn own_login() -> Login {
     static OWN: LazyLock<Login> = LazyLock::new(|| {
         let uid = Uid::effective();
         let gid = Gid::effective();
-        // Report the process's group only if it differs from the user's primary group. A user without an account, as in
-        // many containers, has no primary group. In that case, report no group.
+        // Only report the group if the user has switched away from their primary group. In many containers, the user
+        // has no account, so there is no primary group to compare with. Report no group in that case either.
         let is_chosen = User::from_uid(uid).ok().flatten().is_some_and(|user| user.gid != gid);
         // Setting the umask is the only portable way to read it. Until the next line restores the old value, other
         // threads see a strict umask.

@@ -18,8 +18,10 @@ pub(crate) struct Queues {
 }
 
 impl Context<'_> {
-    /// Records the tasks that wait in one queue, and then sets the scheduler's demands for all queues together. Also
-    /// suppresses offers while the scheduler needs no offers.
+    /// Updates the demand of one queue, and then sends the demands of all queues to the master as one list. `waiting`
+    /// is `None` if the queue has no waiting tasks.
+    ///
+    /// Also suppresses offers when the scheduler no longer needs any, and revives offers when it needs them again.
     pub(crate) fn update_demands(&mut self, queue: &Arc<()>, waiting: Option<Waiting>) {
         let members = &mut self.queues.members;
         let own = Arc::downgrade(queue);

@@ -41,9 +41,11 @@ pub trait Scheduler: Send {
     /// New offers have arrived. If you neither accept nor decline an offer, you hold it until the master rescinds it.
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>);
 
-    /// Gives details about some of the offers that the next call of [`Scheduler::offers`] will deliver. The details
-    /// name the resources that the master has held back for a demand, any time limit for tasks, and the executors that
-    /// already run on the agent.
+    /// Gives further facts about offers. The driver calls this just before it delivers these offers in
+    /// [`Scheduler::offers`]. Most offers have no details.
+    ///
+    /// For example, the details say which of the offered resources the master has held back for your demands, whether
+    /// tasks need a time limit, and which of your executors already run on the agent.
     fn offer_details(&mut self, context: &mut Context<'_>, details: Vec<OfferDetails>) {}
 
     /// The master asks the scheduler to end these tasks as soon as the scheduler can do so without losing work. The
@@ -57,14 +59,17 @@ pub trait Scheduler: Send {
     /// These offers are no longer valid.
     fn rescinded(&mut self, context: &mut Context<'_>, offers: Vec<OfferId>) {}
 
-    /// A status update has arrived. No update follows a terminal state. A running scheduler sees each update once.
-    /// After a failover, the new scheduler gets the updates that the old scheduler had not acknowledged, even if the
-    /// old scheduler had already seen them.
+    /// A status update has arrived. A task gets no further updates after it has reached a terminal state.
+    ///
+    /// One scheduler process sees each update only once. But if a new scheduler takes over, it gets all updates that
+    /// the old scheduler had not acknowledged. The old scheduler may already have seen some of them.
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus);
 
-    /// A task was not launched, and the offer that the launch used is no longer valid. The driver also calls this
-    /// handler if the leader changed during the launch, and neither the new leader nor the agent has a record of the
-    /// task. By default, this handler logs the reason.
+    /// A task's launch has failed, so the task will not run. You cannot use the launch's offer again. By default, this
+    /// handler logs the reason.
+    ///
+    /// A launch can also be lost when the leader changes. The driver calls this handler for such a launch once it knows
+    /// that neither the new leader nor the agent has the task.
     fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
         let field = if rejection.field.is_empty() { String::new() } else { format!("{}: ", rejection.field) };
         warn(&format!("task {task} was not launched: {field}{}", rejection.message));
@@ -76,19 +81,26 @@ pub trait Scheduler: Send {
     /// An agent or one of its executors is lost. The scheduler gets a separate status update for each affected task.
     fn failure(&mut self, context: &mut Context<'_>, agent: AgentId, executor: Option<ExecutorId>, message: &str) {}
 
-    /// The drains or the maintenance of agents have changed, or an agent that runs this framework's tasks may have a
-    /// new hostname or new attributes. The driver only calls this handler if you have chosen a policy other than the
-    /// default with [`crate::Builder::drain_policy`].
+    /// Something has changed about agents. For example, a drain has started or ended, or maintenance was planned. An
+    /// agent with tasks of this framework may also have a new hostname or new attributes.
+    ///
+    /// The driver only calls this handler if you have set a policy other than the default with
+    /// [`crate::Builder::drain_policy`].
     fn agent_notices(&mut self, context: &mut Context<'_>, notices: AgentNotices) {}
 
-    /// The master refused a whole call. Unless the refusal is a conflict, it indicates a bug in the scheduler.
+    /// The master has refused a call. `call` is the name of that call.
+    ///
+    /// A conflict means that the cluster's current state does not allow the call. Any other refusal indicates a bug in
+    /// the scheduler.
     fn refused(&mut self, context: &mut Context<'_>, call: &'static str, refusal: Refusal) {
         warn(&format!("the master refused the call {call}: {refusal}"));
     }
 
-    /// The scheduler has handled all events, timers and wake-ups of a batch. Use this handler for work that costs the
-    /// same for one event as for many, such as storing changes. The driver only sends the batch's calls and
-    /// acknowledgements after this handler has returned.
+    /// The driver passes events, timers and wake-ups to the scheduler in batches, and calls this handler at the end of
+    /// each batch.
+    ///
+    /// Use it for work that is cheaper to do once per batch than once per event, such as writing changes to disk. The
+    /// driver only sends the batch's calls and acknowledgements after this handler has returned.
     fn after_events(&mut self, context: &mut Context<'_>) {}
 
     /// A timer from [`Context::after`] has expired.

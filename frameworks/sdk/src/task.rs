@@ -100,8 +100,11 @@ impl TaskBuilder {
         self
     }
 
-    /// Sets an environment variable. Older versions used variables for some settings that now have methods, such as
-    /// [`Self::keep_output`]. If you use both the method and the variable, the method wins.
+    /// Sets an environment variable.
+    ///
+    /// In older versions of the SDK, you chose some of a task's settings through special variables. These settings now
+    /// have their own methods, such as [`Self::keep_output`]. If you set both the variable and the method, the method
+    /// wins.
     #[must_use]
     pub fn env(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.command.environment.insert(name.into(), value.into());
@@ -137,7 +140,8 @@ impl TaskBuilder {
         self.directory(Directory { source: DirectorySource::Volume(volume), path: path.into(), read_only: false })
     }
 
-    /// Mounts a volume, a directory of the agent, or a directory that the framework's tasks on that agent share.
+    /// Mounts a directory for the task. The source can be a persistent volume, or a path on the agent's machine. It can
+    /// also be a directory that all of the framework's tasks on that agent share.
     #[must_use]
     pub fn directory(mut self, directory: Directory) -> Self {
         self.command.directories.push(directory);
@@ -231,9 +235,12 @@ impl TaskBuilder {
         self
     }
 
-    /// Makes this task a successor of `first`. The task `first` must come earlier in the same launch, and must have the
-    /// same resources. This task waits on the agent until `first` and the earlier successors of `first` have ended, and
-    /// then takes over their resources. If the wait takes more than one second, this task becomes DROPPED.
+    /// Makes this task a successor of `first`. A successor waits on the agent, and then runs on the resources of an
+    /// earlier task, without a new offer.
+    ///
+    /// The task `first` must come earlier in the same launch, and must have the same resources. If `first` has several
+    /// successors, they run one after the other. If this task has to wait for more than one second, it does not run,
+    /// and becomes DROPPED.
     #[must_use]
     pub fn successor_of(self, first: &TaskId) -> Self {
         self.label(SUCCESSOR_OF, first.as_str())
@@ -264,10 +271,13 @@ impl TaskBuilder {
         self
     }
 
-    /// Runs the task as if it were started from this login session. This only applies to a plain process that runs
-    /// under a user's Unix account. The task then gets that account's home directory, and the group and umask from
-    /// `login`. See [`own_login`](crate::own_login). Default: the task's home is the sandbox, its group is the
-    /// account's primary group, and its umask is 022.
+    /// Runs the task as if a user had started it from a login session. [`own_login`](crate::own_login) describes the
+    /// session of this process.
+    ///
+    /// The task gets the home directory of the user's Unix account, and the group and umask from `login`. This only
+    /// works for a task that has no container and runs under the user's own account.
+    ///
+    /// Default: the task's home is the sandbox, its group is the account's primary group, and its umask is 022.
     #[must_use]
     pub fn login(mut self, login: Login) -> Self {
         self.login = Some(login);
@@ -302,9 +312,12 @@ impl TaskBuilder {
         self
     }
 
-    /// Names the demand with which the scheduler told the master that this task was waiting. The launch then only
-    /// counts against the resources that the master has held back for that demand, whatever the task's size is.
-    /// Default: the master picks a demand by the task's size.
+    /// Says which of the scheduler's demands this task belongs to. See
+    /// [`Context::set_demands`](crate::Context::set_demands).
+    ///
+    /// The master holds resources back for each demand. When you launch the task, the master only deducts it from the
+    /// resources that it holds for this demand, whatever the task's size is. Default: the master picks a demand by the
+    /// task's size.
     #[must_use]
     pub fn demand_id(mut self, id: impl Into<String>) -> Self {
         self.demand_id = Some(id.into());

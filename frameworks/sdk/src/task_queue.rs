@@ -52,8 +52,8 @@ pub struct TaskQueue {
     chains: Chains,
     /// Identifies this queue among the queues of its scheduler.
     identity: Arc<()>,
-    /// The resources of the last task about which the queue asked the master whether it can ever run, and the time of
-    /// that request.
+    /// If the next task fits no offer, the queue asks the master whether a task of that size can ever run. This field
+    /// holds the size and the time of the last such request.
     explained: Option<(Resources, Duration)>,
     file: Option<QueueFile>,
     has_warned_of_id: bool,
@@ -61,13 +61,13 @@ pub struct TaskQueue {
     /// The ids of tasks that earlier schedulers launched, and that the queue no longer tracks. If an update shows that
     /// such a task is still active, the queue kills the task.
     given_up: HashSet<TaskId>,
-    /// The reconciliation queries for tasks that earlier schedulers launched, and that the queue's file lists as
-    /// active. The queue sends these queries at the end of the next batch of events.
+    /// The queue's file may show that an earlier scheduler has launched tasks that had not ended. These queries ask the
+    /// master for the states of those tasks. The queue sends them in its next `after_events`.
     unreconciled: Vec<Query>,
     /// The ids of the tasks that were read from the queue's file, and that the program has not pushed again since then.
     restored: HashSet<TaskId>,
-    /// If the program pushes a task that was read from the queue's file, the new description waits here until it
-    /// replaces the stored description in the task's entry.
+    /// New descriptions for tasks that were read from the queue's file. The program supplies such a description by
+    /// pushing the task again. `apply_corrections` then replaces the description from the file.
     corrections: HashMap<TaskId, TaskInfo>,
 }
 
@@ -79,15 +79,19 @@ struct Launch {
 }
 
 impl Launch {
-    /// Adds a task's encoded size to the launch, and returns whether the task fits. The first task always fits.
+    /// Adds the task's encoded size to `bytes`, and returns whether the launch is still within [`LAUNCH_BYTES_MAX`].
+    /// The first task of a launch is always admitted, however large it is.
     fn admits(&mut self, task: &TaskInfo) -> bool {
         self.bytes += task.clone().into_typed().weight();
         self.tasks.is_empty() || self.bytes <= LAUNCH_BYTES_MAX
     }
 }
 
-/// Returns a copy of the offer without the reservations that contain an offered volume. The resources of such a
-/// reservation must stay free for the task that uses the volume. Returns `None` if the offer has no volume.
+/// If the offer contains persistent volumes, returns a copy of the offer without the reservations of these volumes.
+/// Otherwise, returns `None`.
+///
+/// The CPUs and memory in such a reservation are meant for the task that uses the volume, so other tasks must not take
+/// them.
 fn without_volume_reservations(offer: &Offer) -> Option<Offer> {
     let volumes = offer.resources.iter().filter(|resource| resource.kind.volume.is_some());
     let kept: Vec<_> = volumes.map(|resource| &resource.kind.reservation).collect();
@@ -97,9 +101,11 @@ fn without_volume_reservations(offer: &Offer) -> Option<Offer> {
 
 impl TaskQueue {
     /// Opens a queue that stores its tasks in this file, and continues with the stored tasks after a crash. The
-    /// framework also needs an [id file](crate::Builder::id_file). If you push a task whose id was ever pushed before,
-    /// the queue does not add a second task. If the stored task with that id has not ended, its next launch uses the
-    /// description that you have just pushed.
+    /// framework also needs an [id file](crate::Builder::id_file).
+    ///
+    /// After a restart, your program may push all its tasks again. The queue remembers every id that was ever pushed,
+    /// and adds no second task with the same id. If a task from the file has not ended yet, your first push of that
+    /// task replaces its description. The task's next launch uses the new description.
     ///
     /// # Errors
     /// The file cannot be written, has other content, or is in use by another process.
@@ -200,8 +206,13 @@ impl TaskQueue {
     }
 
     /// Handles a status update, and returns the update for your own use. The returned update has the id with which you
-    /// pushed the task. Returns `None` if the task was cancelled. Also returns `None` if the task never started and is
-    /// queued again. The next launch of such a task has an id such as `ID.launch-2`.
+    /// pushed the task.
+    ///
+    /// Returns `None` if you need not react to the update. That is the case if you have cancelled the task, or if the
+    /// update is about an old launch that the queue no longer tracks.
+    ///
+    /// Also returns `None` if the task was lost before it started. The queue then launches it again under a new id,
+    /// such as `ID.launch-2`.
     pub fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) -> Option<TaskStatus> {
         if self.killed.contains(&status.task) {
             if has_ended(status.state) {
@@ -239,8 +250,9 @@ impl TaskQueue {
         let is_invalid = entry.reject(rejection.kind);
         let pushed = entry.task.id.clone();
         let is_successor = entry.follows.is_some();
-        // Old masters and agents refuse successors, so stop using successors. If the task itself is invalid, its next
-        // launch, as an ordinary task, will be rejected too.
+        // This rejection may mean that the master or the agent is too old for successors, so stop using them. It may
+        // also mean that the task itself is invalid. The queue finds that out when it launches the task again as an
+        // ordinary task.
         if is_successor && matches!(rejection.kind, RejectionKind::Invalid | RejectionKind::Conflict) {
             self.chains.refuse();
         }
@@ -330,8 +342,10 @@ impl TaskQueue {
         launch
     }
 
-    /// Queues up to `successors` waiting tasks behind each task of the launch. The waiting tasks are dealt out
-    /// round-robin, so that all tasks start in the queue's order.
+    /// Adds successors to the launch: up to `successors` for each task that is already in it.
+    ///
+    /// The successors are assigned in turns. With two tasks A and B, the first waiting task follows A, the second
+    /// follows B, the third follows A, and so on. The tasks therefore start roughly in the queue's order.
     fn add_successors(&mut self, context: &Context<'_>, launch: &mut Launch, successors: usize) {
         let firsts = launch.tasks.len();
         for turn in 0..firsts * successors {
@@ -390,7 +404,8 @@ impl TaskQueue {
         context.kill(id.clone());
     }
 
-    /// Records that the launch with this id is over. Returns whether the task is queued again for another launch.
+    /// Stops tracking the launched task with this id. If `is_unstarted` is true, the task goes back to the front of the
+    /// queue, unless its next id would be too long. Returns whether it went back.
     fn end(&mut self, context: &Context<'_>, id: &TaskId, is_unstarted: bool) -> bool {
         let Some(entry) = self.launched.remove(id) else {
             debug_assert!(false, "every caller has just found this launch");
@@ -398,8 +413,8 @@ impl TaskQueue {
         };
         self.chains.remove(entry.follows.as_ref().unwrap_or(id), !is_unstarted, context.now());
         if entry.is_restored {
-            // Remember the id, because the task's end may be reported twice: in an update, and in the answer to the
-            // reconciliation.
+            // The end of a task from the queue's file may be reported twice: in an update, and in the answer to the
+            // reconciliation. Remember the id, so that `update` ignores the second report.
             self.given_up.insert(id.clone());
         }
         let waits_again = is_unstarted && entry.next_id().is_some();

@@ -39,9 +39,13 @@ pub trait Executor: Send {
     fn launch(&mut self, context: &mut Context<'_>, tasks: Vec<TaskLaunch>, group: bool);
 
     /// Kill a task. Unset fields of the policy come from the task's own kill policy, or else from the agent's defaults.
-    /// Report the task as KILLING as soon as its drain time starts. A second kill can only shorten the time that the
-    /// task has left. If the task has not ended 25 s after its drain time and grace period, the agent kills the
-    /// executor.
+    ///
+    /// A kill has two phases. During the drain time, the task keeps running while load balancers take it out of
+    /// service. Then the task is asked to stop, and has the grace period to do so. Report the task as KILLING at the
+    /// start of the drain time.
+    ///
+    /// A second kill can only shorten the time that the task has left. If the task has not ended 25 s after the end of
+    /// both phases, the agent kills the executor.
     fn kill(&mut self, context: &mut Context<'_>, task: TaskId, policy: KillPolicy);
 
     /// A message from the scheduler has arrived.

@@ -84,7 +84,8 @@ impl TaskInfo {
         self
     }
 
-    /// The id of the demand with which the scheduler told the master that this task was waiting for resources.
+    /// The id of the demand that this task belongs to. A demand tells the master that tasks are waiting for resources.
+    /// See [`crate::TaskBuilder::demand_id`].
     #[must_use]
     pub fn demand_id(&self) -> Option<&str> {
         self.labels.get(DEMAND_ID).map(String::as_str)
@@ -125,8 +126,8 @@ impl TaskInfo {
         mounted.filter(|id| self.own_volumes().all(|own| own != *id))
     }
 
-    /// If this task is a successor that waits on the agent behind other tasks, returns the id of the first task in that
-    /// sequence. Otherwise, returns `None`.
+    /// If this task is a successor, returns the id of the task that it follows. A successor waits on the agent until
+    /// that task and its earlier successors have ended.
     #[must_use]
     pub fn successor_of(&self) -> Option<&str> {
         self.labels.get(SUCCESSOR_OF).map(String::as_str)
@@ -238,7 +239,8 @@ impl TaskInfo {
         self.labels.insert(REPORT_OUTPUT.to_owned(), u8::from(on).to_string());
     }
 
-    /// How many MiB of stdout, and how many of stderr, the agent keeps. `None` means the agent's default.
+    /// How many MiB of the task's output the agent keeps. The limit applies to stdout and to stderr separately. `None`
+    /// means the agent's default.
     ///
     /// # Errors
     /// The task has a malformed [`KEEP_OUTPUT`].
@@ -259,8 +261,10 @@ impl TaskInfo {
         old_forms::private_ipc(&self.command.environment)
     }
 
-    /// Returns a setting of this task that is too new for an agent that only reads task descriptions up to `format`.
-    /// Returns `None` if such an agent can read the whole task.
+    /// Checks whether an older agent can read this task. `format` is the newest format of task descriptions that the
+    /// agent supports. `own_executor` says whether the task has a custom executor.
+    ///
+    /// Returns the name of a feature that the task uses and the agent lacks, or `None` if there is no such feature.
     #[must_use]
     pub fn unreadable(&self, format: u32, own_executor: bool) -> Option<String> {
         self.clone().into_typed().unreadable(format, own_executor)

@@ -60,8 +60,8 @@ impl Operator {
         Ok(entries)
     }
 
-    /// Whether a sandbox has any files apart from the task's output and hidden files. The path in `sandbox` must be
-    /// empty.
+    /// Whether a task's sandbox contains any files. The files `stdout` and `stderr`, their rotated copies, and hidden
+    /// files do not count. Leave `sandbox.path` empty.
     ///
     /// # Errors
     /// There is no such task, or the call failed.

@@ -70,7 +70,7 @@ pub struct Operator {
     discovery: Discovery,
     /// The master that answered last. Until a master has answered, this is the first configured address.
     master: MasterAddress,
-    /// The callback that is told the reason when a call has to wait for a leader.
+    /// If a call has to wait for a leader, the client calls this function with the reason for the wait.
     on_wait: Option<fn(&str)>,
 }
 
@@ -89,9 +89,13 @@ impl Operator {
         Self::of(vec![master])
     }
 
-    /// Creates a client that finds the leader through these masters. An empty list means the default address, unless
-    /// another person's cluster listens there. The client also learns the addresses of the other masters, and stores
-    /// them. While the masters are electing a leader, a call waits for up to 45 seconds.
+    /// Creates a client that finds the leader through these masters.
+    ///
+    /// An empty list means the default address, 127.0.0.1:5050. The client does not use that address if the server
+    /// there belongs to another person's Unix account.
+    ///
+    /// The client also learns the addresses of the other masters, and stores them for later. While the masters are
+    /// electing a leader, a call waits for up to 45 seconds.
     #[must_use]
     pub fn of(masters: Vec<MasterAddress>) -> Self {
         Self { discovery: discovery(&masters), master: masters.into_iter().next().unwrap_or_default(), on_wait: None }
@@ -129,8 +133,11 @@ impl Operator {
         self.ask_over(call).await
     }
 
-    /// Sets a callback that is told the reason when a call waits more than two seconds for a leader. If a callback is
-    /// set, a call also waits a few seconds for a known master that is restarting, instead of failing at once.
+    /// Sets a function that reports long waits. If a call waits more than two seconds for a leader, the client passes
+    /// the reason to `notify`.
+    ///
+    /// Setting the function also makes calls more patient. If a cluster that the client has used before does not
+    /// answer, a call waits a few seconds for the master to restart, instead of failing at once.
     #[must_use]
     pub fn on_wait(mut self, notify: fn(&str)) -> Self {
         self.on_wait = Some(notify);
@@ -150,8 +157,10 @@ impl Operator {
         &self.discovery
     }
 
-    /// Waits until another master has replaced the leader that answered last. Await this alongside a stream, because a
-    /// stream from a frozen or vanished leader takes half a minute to end.
+    /// Waits until another master has become the leader, in place of the master that answered this client last.
+    ///
+    /// If you read a stream from the leader, await this at the same time, for example with `select!`. If the leader
+    /// freezes or vanishes, the stream itself only fails after half a minute.
     pub async fn leader_changed(&self) {
         match self.discovery.connected() {
             Some(leader) => drop(self.discovery.replaced(&leader).await),
@@ -356,7 +365,8 @@ impl Operator {
         }
     }
 
-    /// Returns the error for a missing leader, and how long to keep retrying.
+    /// Handles a failed search for the leader. Returns the error to report, and how long the caller should keep
+    /// searching before it reports that error.
     fn unreachable(&self, missing: &NotFound) -> (OperatorError, Duration) {
         let waits = self.on_wait.is_some() || missing.retry_for > RESTART_TIME;
         let error = OperatorError::Unreachable { master: missing.addresses(), message: missing.explain() };
@@ -373,7 +383,8 @@ impl Operator {
                 self.discovery.forget(leader);
                 Ok(OperatorError::NoLeader { master })
             }
-            // A gRPC status without a source error was sent by the master itself, so the connection has not failed.
+            // If the connection had failed, the gRPC status would have that failure as its source. This status has no
+            // source, so the master itself has sent it.
             _ if std::error::Error::source(status).is_none() => {
                 Err(OperatorError::Failed { message: describe(status) })
             }

@@ -8,7 +8,8 @@ pub(super) struct Entry {
     /// How many task ids the launches of this task have used up. Each retry after an accepted launch needs a new id.
     pub(super) launches: u32,
     pub(super) reuses_id: bool,
-    /// If this task was launched as a successor, the id of the first task in the sequence that this task waits behind.
+    /// If this task was launched as a successor, this is the id of the task that it follows. That task runs first, and
+    /// its successors wait on the agent for their turn.
     pub(super) follows: Option<TaskId>,
     pub(super) has_run: bool,
     /// Whether the task's launch was read from the queue's file, where an earlier scheduler had recorded it. That
@@ -21,20 +22,25 @@ impl Entry {
         launch_id(&self.task.id, self.launches + 1)
     }
 
-    /// Handles a rejected launch, and returns whether the task itself is at fault. Unless the master rejected the
-    /// launch as invalid, the next launch reuses the same task id, because the scheduler may have stored that id.
+    /// Handles a rejected launch, and returns whether the task itself is at fault.
+    ///
+    /// The next launch normally reuses the rejected task id, because the scheduler may have stored that id. Only a
+    /// launch that was rejected as invalid makes the task use a new id.
     pub(super) fn reject(&mut self, kind: RejectionKind) -> bool {
         let was_reused = std::mem::replace(&mut self.reuses_id, kind != RejectionKind::Invalid);
         if self.reuses_id {
             self.launches -= 1;
         }
-        // If the rejected launch reused an id, `Invalid` need not be the task's fault. A reconciliation may have
-        // reported that id as ended in the meantime, which makes the id invalid.
+        // If the rejected launch reused an id, the id may be the problem instead of the task. A reconciliation may have
+        // reported the id as ended between the two launches. The id then counts as used, and a launch with a used id is
+        // rejected as `Invalid`.
         kind == RejectionKind::Unauthorized || (kind == RejectionKind::Invalid && !was_reused)
     }
 
-    /// Whether the task never ran because of the cluster. Either the cluster ended the task before it started, or the
-    /// cluster lost the task while the task was waiting on its agent.
+    /// Whether this status shows that the cluster has dropped the task before it ran, so that the queue should launch
+    /// it again.
+    ///
+    /// For example, the task was waiting on its agent as a successor, and the agent was drained or lost.
     pub(super) fn was_dropped(&self, status: &TaskStatus) -> bool {
         let by_cluster = match status.state {
             TaskState::Dropped => true,

@@ -10,8 +10,8 @@ use proto_types::{ClusterId, FrameworkId, scheduling::NumberedEvent, time::Monot
 use std::{collections::BTreeMap, time::Duration};
 use tokio::sync::mpsc;
 
-/// How many times the scheduler may react to events while no simulated time passes. More reactions count as an endless
-/// loop.
+/// How many times the scheduler may react to events while the simulated time stands still. Above this limit, the driver
+/// assumes that the scheduler is in an endless loop, and panics.
 const TURNS_MAX: usize = 20_000;
 
 #[derive(Debug)]

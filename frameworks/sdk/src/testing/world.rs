@@ -90,10 +90,12 @@ impl<S: Scheduler> World<S> {
         self.add_driver(handle, commands, scheduler);
     }
 
-    /// Kills the current scheduler, if there is one, and starts `scheduler` with the same settings. The new scheduler
-    /// takes over the framework if the settings store the framework's id, for example with [`crate::Builder::id_file`],
-    /// or if the framework is named. Otherwise, the new scheduler registers a new framework. If a standby has taken
-    /// over from the killed scheduler, the new scheduler becomes the standby.
+    /// Kills the current scheduler, if there is one, and starts `scheduler` with the same settings.
+    ///
+    /// The new scheduler takes over the old framework if that framework is named, or if its id is stored, for example
+    /// with [`crate::Builder::id_file`]. Otherwise, the new scheduler registers a new framework.
+    ///
+    /// If there is a standby, the standby takes over instead, and the new scheduler becomes the standby.
     #[track_caller]
     pub fn restart_scheduler(&mut self, scheduler: S) {
         let (handle, commands) = Handle::new();
@@ -376,7 +378,8 @@ impl<S: Scheduler> World<S> {
         &mut self.driver.as_mut().expect(NO_SCHEDULER).scheduler
     }
 
-    /// The scheduler's handle. The next step handles what you send through it.
+    /// Returns the scheduler's [`Handle`]. A command that you send through it only takes effect in the next step, such
+    /// as [`World::settle`].
     #[must_use]
     #[track_caller]
     pub fn handle(&self) -> Handle {

@@ -126,8 +126,8 @@ impl Competitor {
         task.name = format!("{NAME}-{}", self.launched);
         task.id = TaskId::new(task.name.as_str()).expect("the id is valid");
         task.resources = resources;
-        // Vary the durations, so that the tasks do not end together. That would make room for a large task of the
-        // tested scheduler, and hide that the scheduler has sent no demand for it.
+        // Vary the durations. If all tasks ended at once, a large task of the tested scheduler would fit by luck. The
+        // test would then pass even if the scheduler had forgotten to send a demand for that task.
         let permille = self.launched.wrapping_mul(309) % 500;
         let duration = self.duration - self.duration / 1000 * permille;
         task.labels.insert(DURATION_LABEL.to_owned(), duration.as_millis().to_string());
@@ -135,8 +135,10 @@ impl Competitor {
     }
 }
 
-/// How long a task of the competing framework runs. Only the task's executor learns this duration. The master does not
-/// get it as a time limit, because most real tasks have no time limit.
+/// How long a task of the competing framework runs.
+///
+/// The duration is in a label that only the simulated executor reads. It is not the task's time limit, because the
+/// competitor should look like most real tasks, which have no time limit.
 pub(super) fn duration_of(task: &TaskInfo) -> Option<Duration> {
     task.labels.get(DURATION_LABEL)?.parse().ok().map(Duration::from_millis)
 }

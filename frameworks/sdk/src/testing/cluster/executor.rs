@@ -24,7 +24,8 @@ pub(super) struct Executor {
     pub(super) identity: Identity,
     hostname: String,
     pub(super) processes: BTreeMap<TaskId, Process>,
-    /// How each ended process has ended, until the executor's logic reports that end in a status update.
+    /// The results of the processes that have ended. Each result stays here until the executor sends the task's
+    /// terminal update, which then gets the result's output and data.
     ends: BTreeMap<TaskId, TaskEnd>,
     /// The original descriptions of a custom executor's tasks, before `receive` removed their health checks and time
     /// limits. Each description stays here until its task starts.

@@ -30,8 +30,11 @@ use proto_types::{
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use time::Wait;
 
-/// The master may run this many allocation rounds per agent without a launch. It then waits until the simulated time
-/// moves. Otherwise, a scheduler that declines without a filter would get the same offer forever.
+/// Limits how often the master makes offers while no task is launched. After this many allocation rounds per agent, the
+/// master makes no more offers until the simulated time moves.
+///
+/// Without the limit, a scheduler that declines without a filter would get the same offer again forever, and the test
+/// step would never end.
 const IDLE_ROUNDS_PER_AGENT: usize = 8;
 
 /// A simulated cluster.

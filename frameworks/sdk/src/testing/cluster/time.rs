@@ -64,8 +64,8 @@ impl Cluster {
     }
 
     fn tick(&mut self, time: Monotonic) {
-        // If the master still wants to allocate, the scheduler is declining offers in a loop. Allow only one allocation
-        // round in this tick.
+        // If the master still has offers to make, it has used up its allocation rounds, because the scheduler keeps
+        // declining the same offers. A new full set of rounds would be wasted, so allow only one in this tick.
         self.idle_rounds = if self.master.wants_allocation() { self.idle_rounds_max() - 1 } else { 0 };
         self.environment.now = at(time);
         for agent in self.agents.values_mut() {
