@@ -6,7 +6,10 @@ use proto_types::{
     AgentId, ExecutorId, KillPolicy, ReservationId, ReservationInfo, TaskId, VolumeId,
     scheduling::{Explanation, Reply, Subject},
 };
-use std::sync::{Arc, OnceLock};
+use std::sync::{
+    Arc, OnceLock,
+    atomic::{AtomicBool, Ordering},
+};
 use tokio::sync::{mpsc, oneshot};
 
 /// The maximum number of queued commands. When the queue is full, senders wait.
@@ -17,20 +20,26 @@ pub(crate) const COMMANDS_MAX: usize = 1024;
 pub struct Handle {
     commands: mpsc::Sender<Command>,
     superseded_by: Arc<OnceLock<u64>>,
+    /// Whether the program has called [`Self::wake`] since the driver last called [`crate::Scheduler::woken`].
+    is_wake_due: Arc<AtomicBool>,
 }
 
 /// A request from a [`Handle`] to the driver.
 #[derive(Debug)]
 pub(crate) enum Command {
     Call(UserCall),
+    /// Makes an idle driver check whether a wake-up is due. The driver checks that after every command.
     Wake,
-    Ask { question: Question, answer: oneshot::Sender<Result<Reply, Unanswered>> },
+    Ask {
+        question: Question,
+        answer: oneshot::Sender<Result<Reply, Unanswered>>,
+    },
 }
 
 impl Handle {
     pub(crate) fn new() -> (Self, mpsc::Receiver<Command>) {
         let (commands, receiver) = mpsc::channel(COMMANDS_MAX);
-        (Self { commands, superseded_by: Arc::default() }, receiver)
+        (Self { commands, superseded_by: Arc::default(), is_wake_due: Arc::default() }, receiver)
     }
 
     /// If the master refused this scheduler because another scheduler has taken over, returns the incarnation number of
@@ -50,9 +59,14 @@ impl Handle {
 
     /// Makes the driver call [`crate::Scheduler::woken`] soon. The driver may merge several wake-ups into one.
     pub fn wake(&self) {
-        // If the command queue is full, this wake-up is dropped. The driver still wakes up to handle the queued
-        // commands, but it only calls `woken` if one of them is a wake-up.
+        self.is_wake_due.store(true, Ordering::SeqCst);
+        // A full queue needs no further command, because the driver checks for a wake-up after each queued command.
         let _ = self.commands.try_send(Command::Wake);
+    }
+
+    /// Returns whether a wake-up is due, and marks it as delivered.
+    pub(crate) fn take_wake(&self) -> bool {
+        self.is_wake_due.swap(false, Ordering::SeqCst)
     }
 
     /// Kills tasks, see [`crate::Context::kill_all`].

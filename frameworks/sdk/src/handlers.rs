@@ -97,16 +97,17 @@ impl Handlers {
     pub(crate) fn on_command(&mut self, scheduler: &mut impl Scheduler, command: Command) {
         match command {
             Command::Call(call) => self.calls.push(call),
-            Command::Wake => {
-                self.has_delivered = true;
-                scheduler.woken(&mut self.context());
-            }
+            Command::Wake => {}
             Command::Ask { question, answer } => {
                 self.next_ticket += 1;
                 let ticket = Ticket(self.next_ticket);
                 self.answers.insert(ticket, answer);
                 self.calls.push(UserCall::Ask { ticket, question });
             }
+        }
+        if self.handle.take_wake() {
+            self.has_delivered = true;
+            scheduler.woken(&mut self.context());
         }
     }
 

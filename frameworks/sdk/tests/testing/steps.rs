@@ -1,8 +1,8 @@
 //! Time, the ends of tasks, and impossible steps.
 
 use proffer_framework::{
-    AgentId, Context, ExecutorId, Framework, Offer, Reason, Scheduler, TaskBuilder, TaskInfo, TaskState, TaskStatus,
-    task,
+    AgentId, Context, ExecutorId, Framework, KillPolicy, Offer, Reason, Scheduler, TaskBuilder, TaskInfo, TaskState,
+    TaskStatus, task,
     testing::{TaskEnd, World},
 };
 use std::time::Duration;
@@ -74,6 +74,18 @@ fn timers_follow_the_simulated_time() {
     world.wake();
     world.advance(Duration::from_millis(1200));
     assert_eq!(world.scheduler().timers, [400, 800, 1200].map(Duration::from_millis));
+}
+
+#[tokio::test]
+async fn a_wake_up_arrives_although_the_queue_of_commands_is_full() {
+    let mut world = world_with([small("t")]);
+    world.scheduler_mut().interval = SECOND;
+    for _ in 0..1024 {
+        world.handle().kill(Vec::new(), KillPolicy::default()).await.unwrap();
+    }
+    world.wake();
+    world.advance(SECOND);
+    assert_eq!(world.scheduler().timers, [SECOND]);
 }
 
 #[test]
