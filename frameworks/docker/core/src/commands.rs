@@ -72,7 +72,7 @@ impl Pool {
             Command::Abandon(key) => self.abandon(&key),
             Command::StartFailed(key) => self.start_failed(&key),
             Command::StartAnswered { id, error } => self.on_start_answered(&id, error.as_deref()),
-            Command::StayStopped(key) => self.set_resumes(&key, false),
+            Command::StayStopped(key) => self.stay_stopped(&key),
             Command::Removed(key) => self.forget_removed(&key),
             Command::Rename { key, name } => self.rename(&key, &name)?,
             Command::SetRestartPolicy { key, has_restart_policy } => {

@@ -112,8 +112,10 @@ impl Pool {
         let can_start = container.has_restart_policy
             && self.check_networks_exist(container).is_ok()
             && self.taken_port(container).is_none();
-        if container.state.runs() || !can_start {
+        if container.state.runs() {
             self.set_resumes(key, false);
+        } else if !can_start {
+            self.stay_stopped(key);
         } else if deadlines.repeats(&mut self.progress(key).start_at) {
             let until = self.now.monotonic + START_WITHIN;
             let progress = self.progress(key);
@@ -134,18 +136,22 @@ impl Pool {
         if self.progress(key).start_at.is_none() {
             return;
         }
-        if let Some(error) = error {
-            let now = self.now.monotonic;
-            let since = *self.progress(key).start_fails_since.get_or_insert(now);
-            if now < since + START_WITHIN {
-                return;
-            }
-            let name = &container.name;
-            let summary = format!(
-                "container {name} stays stopped, because its starts have failed for {}: {error}",
-                span(START_WITHIN)
-            );
-            self.record_event("container_stopped", &container, summary);
+        let Some(error) = error else { return self.set_resumes(key, false) };
+        let now = self.now.monotonic;
+        let since = *self.progress(key).start_fails_since.get_or_insert(now);
+        if now < since + START_WITHIN {
+            return;
+        }
+        let name = &container.name;
+        let limit = span(START_WITHIN);
+        let summary = format!("container {name} stays stopped, because its starts have failed for {limit}: {error}");
+        self.record_event("container_stopped", &container, summary);
+        self.stay_stopped(key);
+    }
+
+    /// Ends the attempts to start a container again, and frees the ports and the claim that they have held.
+    pub(crate) fn stay_stopped(&mut self, key: &Key) {
+        if self.containers.progress.get(key).is_some_and(|progress| progress.start_at.is_some()) {
             self.start_failed(key);
         }
         self.set_resumes(key, false);

@@ -217,6 +217,17 @@ fn a_start_that_fails_is_repeated_for_two_minutes() {
 }
 
 #[test]
+fn a_container_that_its_owner_stops_between_two_starts_frees_its_claim() {
+    let mut world = World::new();
+    let key = lose_the_start_after_a_drain(&mut world);
+    world.ask(Command::StayStopped(key.clone())).unwrap();
+    world.pass(2);
+    // Its ports would stay in use, and another drain of that claim would start the container again.
+    assert!(!world.view().containers[&key].is_active());
+    assert!(world.agents[0].tasks.is_empty());
+}
+
+#[test]
 fn the_update_of_a_drain_is_only_acknowledged_after_it_is_stored() {
     let world = World::new();
     let mut status = world.agents[0].status(&"web.1".parse().unwrap(), TaskState::Killed);
