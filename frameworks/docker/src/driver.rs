@@ -41,7 +41,7 @@ async fn call_engine(engines: &Engines, agent: &AgentId, method: Method, path: &
         Ok(_) => return result.ok(),
         Err(error) => error.to_string(),
     };
-    tracing::warn!(%agent, path, why, "cannot start, stop or remove a container");
+    tracing::warn!(%agent, path, why, "cannot start, stop, rename or remove a container");
     result.ok()
 }
 
@@ -109,6 +109,9 @@ impl Shell for DockerShell {
             Action::Reconcile(queries) => context.reconcile(queries),
             Action::StopContainer(agent, id) => self.tell_engine(agent, Method::POST, format!("/containers/{id}/stop")),
             Action::StartContainer(agent, id) => self.start_container(agent, id),
+            Action::RenameContainer { agent, id, name } => {
+                self.tell_engine(agent, Method::POST, format!("/containers/{id}/rename?name={name}"));
+            }
             Action::RemoveContainer(agent, id) => {
                 self.tell_engine(agent, Method::DELETE, format!("/containers/{id}?force=1&v=1"));
             }

@@ -1,6 +1,10 @@
 //! Asks the master about agents that are away. Without a task there, the front would not hear that one is gone.
+//! After a restore, the same list shows the agents that the backup lacks.
 
-use crate::{driver::Message, term::Term};
+use crate::{
+    driver::Message,
+    term::{Term, described_agent},
+};
 use docker_front_core::{Input, NodeState};
 use proffer_proto::v1::AgentState;
 use proto_types::AgentId;
@@ -14,19 +18,29 @@ const UNKNOWN_FOR: Duration = Duration::from_secs(3600);
 pub(crate) async fn watch(term: Arc<Term>) {
     let mut unknown = Unknown::default();
     loop {
+        Box::pin(ask_master(&term, &mut unknown)).await;
         sleep(INTERVAL).await;
-        let view = term.view();
-        let away = view.nodes.values().filter(|node| matches!(node.state, NodeState::Away(_)));
-        let away: Vec<_> = away.map(|node| &node.id).filter(|id| !view.gone.contains(*id)).collect();
-        let mut agents = Vec::new();
-        if !away.is_empty() {
-            let Ok(Ok(listed)) = timeout(INTERVAL, term.operator.clone().agents()).await else { continue };
-            agents = listed;
-        }
-        let states = agents.iter().map(|agent| (agent.id.as_str(), agent.state())).collect();
-        for agent in unknown.gone_among(&away, &states, Instant::now()) {
-            term.inbox().put(Message::Input(Box::new(Input::AgentGone(agent)))).await;
-        }
+    }
+}
+
+async fn ask_master(term: &Term, unknown: &mut Unknown) {
+    let view = term.view();
+    let away = view.nodes.values().filter(|node| matches!(node.state, NodeState::Away(_)));
+    let away: Vec<_> = away.map(|node| &node.id).filter(|id| !view.gone.contains(*id)).collect();
+    let mut agents = Vec::new();
+    if !away.is_empty() || view.awaits_agents() {
+        let Ok(Ok(listed)) = timeout(INTERVAL, term.operator.clone().agents()).await else { return };
+        agents = listed;
+    }
+    let states = agents.iter().map(|agent| (agent.id.as_str(), agent.state())).collect();
+    let gone = unknown.gone_among(&away, &states, Instant::now());
+    for agent in gone {
+        term.inbox().put(Message::Input(Box::new(Input::AgentGone(agent)))).await;
+    }
+    if view.awaits_agents() {
+        let known = agents.iter().filter(|agent| agent.state() != AgentState::Gone);
+        let known = known.cloned().filter_map(described_agent).collect();
+        term.inbox().put(Message::Input(Box::new(Input::KnownAgents(known)))).await;
     }
 }
 

@@ -14,7 +14,8 @@ use framework_durable::{backup::Release, proxy::RequestError};
 use membership::Member;
 use proffer_framework::operator::Operator;
 use proffer_proto::v1::{
-    AgentState, ExplainSubjectRequest, explain_subject_request::Subject, operator_service_client::OperatorServiceClient,
+    AgentRecord, AgentState, ExplainSubjectRequest, explain_subject_request::Subject,
+    operator_service_client::OperatorServiceClient,
 };
 use proto_types::{AgentId, AgentInfo, problem::Problem};
 use std::{collections::BTreeSet, ops::Deref, sync::Arc, time::Duration};
@@ -125,7 +126,7 @@ impl Term {
             let agents = Box::pin(self.connected_agents()).await;
             self.inbox().put(Message::Input(Box::new(Input::Agents(agents)))).await;
         }
-        if view.nodes.is_empty() || view.nodes.values().any(is_expected) {
+        if view.nodes.is_empty() || view.awaits_agents() || view.nodes.values().any(is_expected) {
             self.ask(Command::ConnectEngines).await?;
         }
         Ok(())
@@ -134,9 +135,12 @@ impl Term {
     /// Offers do not show the agents that another framework is offered. Empty if the master does not answer.
     async fn connected_agents(&self) -> Vec<(AgentId, AgentInfo)> {
         let records = timeout(MASTER_TIMEOUT, self.operator.clone().agents()).await.into_iter().flatten().flatten();
-        let connected = records.filter(|record| record.state() == AgentState::Connected);
-        connected.filter_map(|record| Some((AgentId::new(record.id).ok()?, record.info?.try_into().ok()?))).collect()
+        records.filter(|record| record.state() == AgentState::Connected).filter_map(described_agent).collect()
     }
+}
+
+pub(crate) fn described_agent(record: AgentRecord) -> Option<(AgentId, AgentInfo)> {
+    Some((AgentId::new(record.id).ok()?, record.info?.try_into().ok()?))
 }
 
 /// The front does not wait for an operator after a restore, because the engines tell it which containers exist.

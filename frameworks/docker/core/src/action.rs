@@ -24,6 +24,12 @@ pub enum Action {
     /// Start the container with this id at the agent's engine. The core repeats the action until the container
     /// runs, or until [`crate::Command::StartAnswered`] reports success or has reported errors for too long.
     StartContainer(AgentId, String),
+    /// Rename the container with this id at the agent's engine. The core repeats the action until it sees the result.
+    RenameContainer {
+        agent: AgentId,
+        id: String,
+        name: String,
+    },
     /// Remove the container with `force`, and its anonymous volumes too. The core repeats the action until it sees the
     /// result.
     RemoveContainer(AgentId, String),
@@ -98,7 +104,8 @@ pub enum Refusal {
 pub struct Event {
     pub id: String,
     pub at: Wall,
-    /// `container_refused`, `container_adopted`, `container_stopped`, `container_removed` or `container_lost`.
+    /// `container_refused`, `container_adopted`, `container_renamed`, `container_stopped`, `container_removed` or
+    /// `container_lost`.
     pub kind: &'static str,
     /// The container's name.
     pub container: String,
@@ -129,6 +136,7 @@ impl durable_core::Action for Action {
             | Self::Kill(_)
             | Self::StopContainer(..)
             | Self::StartContainer(..)
+            | Self::RenameContainer { .. }
             | Self::RemoveContainer(..)
             | Self::RemoveLostContainer(..)
             | Self::CorrectInterruption { .. }

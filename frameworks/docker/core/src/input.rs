@@ -26,6 +26,8 @@ pub enum Input {
     /// The agents that the master lists as connected. [`Command::ConnectEngines`] waits a few seconds for those of them
     /// that have a container engine.
     Agents(Vec<(AgentId, AgentInfo)>),
+    /// All agents that the master knows and that are not gone. Send this while [`crate::View::awaits_agents`] is true.
+    KnownAgents(Vec<(AgentId, AgentInfo)>),
     /// An operator has marked the agent as gone, or the master no longer knows it.
     AgentGone(AgentId),
     /// The operator's policies for batch jobs. If a policy forbids a user to use an agent, the core places none of that

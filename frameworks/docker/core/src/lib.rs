@@ -26,6 +26,7 @@ mod pool;
 mod problems;
 mod protocol;
 mod records;
+mod restore;
 mod secret;
 mod store;
 mod tags;

@@ -42,6 +42,13 @@ pub(crate) fn generate(random: u64) -> String {
     format!("{}_{}_{}", ADJECTIVES[adjective], ANIMALS[animal], (random >> 16) % 10_000)
 }
 
+/// The name for a container that has lost its own, such as `web-renamed-1a2b3c4d`.
+pub(crate) fn substitute(name: &str, digits: &str) -> String {
+    let suffix = format!("-renamed-{digits}");
+    let kept = &name[..name.floor_char_boundary(NAME_BYTES_MAX - suffix.len())];
+    format!("{kept}{suffix}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -53,5 +60,6 @@ mod tests {
             assert!(container_name(name).is_err(), "{name}");
         }
         assert!(container_name(&generate(u64::MAX)).is_ok());
+        assert!(container_name(&substitute(&"a".repeat(255), "1a2b3c4d")).is_ok());
     }
 }

@@ -26,7 +26,7 @@ const FIRST_ENGINE_WITHIN: Duration = Duration::from_secs(20);
 /// After a request has waited so long, agents that have not announced an engine are tried too.
 const TRY_ALL_AFTER: Duration = Duration::from_secs(2);
 
-/// An agent that is away is forgotten after the first time if it has no containers, and else after the second.
+/// An agent that is away is forgotten after the first time if it surely has no containers, and else after the second.
 const FORGET_AFTER: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(7 * 86_400));
 
 #[derive(Debug, Default)]
@@ -75,6 +75,9 @@ impl Pool {
         Arc::make_mut(self.view.nodes.entry(agent.clone()).or_insert_with(|| {
             self.executors.absent.insert(agent.clone(), Absence::new(now.monotonic));
             self.unsaved.later(Object::Node(agent.clone()));
+            if self.view.awaits_agents {
+                self.view.unreported.insert(agent.clone());
+            }
             Arc::new(Node {
                 id: agent.clone(),
                 hostname: agent.to_string(),
@@ -124,12 +127,18 @@ impl Pool {
             NodeReport::EngineUp { engine, containers } => {
                 self.set_node_state(agent, NodeState::Ready);
                 self.on_all_containers(agent, containers);
+                self.stop_awaiting_report(agent);
                 self.set_engine(agent, engine);
             }
             NodeReport::EngineChanged(engine) if is_reporting => self.set_engine(agent, engine),
-            NodeReport::Container(container) if is_reporting => drop(self.on_container(agent, container)),
+            NodeReport::Container(container) if is_reporting => self.on_one_container(agent, container),
             NodeReport::EngineChanged(_) | NodeReport::Container(_) => {}
             NodeReport::Inventory(inventory) => self.on_inventory(agent, inventory),
+            // With `EngineDown`, the core would end the claims, and the node executor would stop their containers.
+            NodeReport::InventoryFailed => {
+                let why = "its engine has not listed its volumes and containers".to_owned();
+                self.set_node_state(agent, NodeState::Away(why));
+            }
             NodeReport::Removed(id) => self.on_container_removed(agent, &id),
             NodeReport::Images(images) => self.add_node(agent).images = Arc::new(images),
             NodeReport::EngineDown(why) => self.set_node_state(agent, NodeState::EngineDown(why)),
@@ -186,7 +195,7 @@ impl Pool {
             return self.wants_offers() && (tries_all || has_engine_attribute(info));
         };
         matches!(node.state, NodeState::Away(_))
-            && (tries_all || node.should_have_engine())
+            && (tries_all || self.view.expects_engine(node))
             && self.executors.absent.get(agent).is_some_and(|absence| absence.launch_at <= now)
     }
 
@@ -241,7 +250,9 @@ impl Pool {
         let has_engine = self.view.engines().next().is_some();
         let (expected, until) = &self.executors.expected;
         let awaits_offer = now < *until && expected.iter().any(|agent| !self.view.nodes.contains_key(agent));
-        let is_complete = has_engine && !awaits_offer && !self.executors.absent.iter().any(is_connecting);
+        let awaits_list = is_starting && self.view.awaits_agents;
+        let is_complete =
+            has_engine && !awaits_offer && !awaits_list && !self.executors.absent.iter().any(is_connecting);
         let is_due = |(_, since): &mut (RequestId, Monotonic)| is_complete || now >= *since + FIRST_ENGINE_WITHIN;
         while let Some((request, _)) = self.executors.requests.pop_front_if(is_due) {
             self.reply(request, if has_engine { Ok(Answer::Done) } else { Err(self.view.no_engine()) });
@@ -255,8 +266,9 @@ impl Pool {
         for (agent, absence) in &mut self.executors.absent {
             let Some(node) = self.view.nodes.get(agent) else { continue };
             let lasted = now.since(absence.since);
+            let is_empty = node.containers == 0 && !self.view.unreported.contains(agent);
             match node.state {
-                NodeState::Away(_) if lasted >= if node.containers == 0 { FORGET_AFTER.0 } else { FORGET_AFTER.1 } => {
+                NodeState::Away(_) if lasted >= if is_empty { FORGET_AFTER.0 } else { FORGET_AFTER.1 } => {
                     lost.push(agent.clone());
                     absence.since = now;
                 }
@@ -290,6 +302,7 @@ impl Pool {
 
     /// If the agent returns after all under the same id, its containers are found by their labels.
     fn lose_containers(&mut self, agent: &AgentId) {
+        self.stop_awaiting_report(agent);
         self.foreign_objects.remove(agent);
         self.remove_lost_containers(agent);
         for key in self.containers.on_agent(agent) {

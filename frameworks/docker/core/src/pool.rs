@@ -74,6 +74,7 @@ impl Machine for Pool {
                 self.retry_postponed();
             }
             Input::Agents(agents) => self.expect_engines(agents),
+            Input::KnownAgents(agents) => self.on_known_agents(agents),
             Input::AgentGone(agent) => self.on_agent_gone(&agent),
             Input::Policies(policies) => self.policies = policies,
             Input::Tick => self.on_tick(),
@@ -163,6 +164,7 @@ impl Pool {
 
     fn on_tick(&mut self) {
         self.retry_postponed();
+        self.check_unreported();
         self.check_nodes();
         self.check_tasks();
         self.check_queue();

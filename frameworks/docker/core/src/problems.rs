@@ -48,25 +48,33 @@ impl View {
         let name = &node.hostname;
         let own = self.containers.values().filter(|found| found.agent == node.id).take(node.containers);
         let running = own.filter(|found| found.state.runs()).count();
+        let is_unreported = self.unreported.contains(&node.id);
         let title = match &node.state {
             NodeState::LeftOut(_) => format!("the Docker engine of {name} is left out"),
-            NodeState::EngineDown(_) if node.should_have_engine() => {
+            NodeState::EngineDown(_) if self.expects_engine(node) => {
                 format!("the Docker engine of {name} does not answer")
             }
             NodeState::Away(_) if self.gone.contains(&node.id) => return None,
             // An agent that has left without running containers is the master's concern.
-            NodeState::Away(why) if running > 0 || (!why.is_empty() && node.should_have_engine()) => {
+            NodeState::Away(why) if running > 0 || is_unreported || (!why.is_empty() && node.should_have_engine()) => {
                 format!("the Docker engine of {name} cannot be reached")
             }
             _ => return None,
         };
+        let mut reason = format!("Requests fail because {why}. It had {}.", count(running as u64, "running container"));
+        if is_unreported {
+            reason.push_str(
+                " It may have containers and volumes that the restored backup lacks. So lists may be incomplete, and \
+                 new volumes and unknown names are refused until the agent is back or marked as gone.",
+            );
+        }
         Some(Problem {
             kind: ProblemKind::DockerEngine,
             severity: if running > 0 { Severity::Critical } else { Severity::Warning },
             since: node.since,
             subjects: vec![Subject::agent(&node.id, name)],
             title,
-            reason: format!("Requests fail because {why}. It had {}.", count(running as u64, "running container")),
+            reason,
             remedy: "proffer agents".to_owned(),
         })
     }

@@ -35,6 +35,10 @@ pub enum NodeReport {
     /// The front's end of the tunnel reports this before each `EngineUp`.
     #[serde(skip)]
     Inventory(Inventory),
+    /// The engine has not listed its volumes and containers. The front's end of the tunnel holds back all further
+    /// reports, and asks again.
+    #[serde(skip)]
+    InventoryFailed,
 }
 
 /// An engine's answers to `/version` and `/info`.

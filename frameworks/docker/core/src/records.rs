@@ -55,6 +55,9 @@ pub struct Container {
     /// Whether `resumes` was read from a backup, and may be outdated. The agent's next report corrects it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_restored: bool,
+    /// Whether the front has changed `name` because of a conflict, and the engine still has the old one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_rename: bool,
     pub claim: Option<Claim>,
     /// The claim of the container that this one replaces. This container's first claim takes over its resources.
     #[serde(default, with = "optional_text", skip_serializing_if = "Option::is_none")]

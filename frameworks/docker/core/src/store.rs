@@ -45,6 +45,9 @@ pub(crate) struct Unsaved {
 struct StoredNode {
     hostname: String,
     joined_ms: u64,
+    /// Whether its engine has not listed its containers since a backup was restored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_unreported: bool,
 }
 
 impl Unsaved {
@@ -81,15 +84,6 @@ impl Pool {
         Ok(pool)
     }
 
-    /// Ids are random, and the machines report their containers and volumes. So a restore needs no operator.
-    fn mark_restored(&mut self) {
-        for container in self.view.containers.clone().values().filter(|container| container.has_restart_policy) {
-            self.change(&container.key, |container| container.is_restored = true);
-        }
-        self.unsaved.is_due = true;
-        self.outbox.remove(&RESTORED_KEY);
-    }
-
     fn read(&mut self, key: &str, bytes: &[u8], containers: &mut Vec<Container>) -> Result<(), Malformed> {
         match key.split_once('/').unwrap_or((key, "")) {
             (FRAMEWORK, "") => self.view.framework = Some(FrameworkId::new(std::str::from_utf8(bytes)?)?),
@@ -101,11 +95,14 @@ impl Pool {
             ("discarded", _) => drop(self.discarded_volumes.insert(from_slice(bytes)?)),
             ("tags", name) => drop(self.view.tags.insert(name.to_owned(), Arc::new(from_slice(bytes)?))),
             ("nodes", agent) => {
-                let StoredNode { hostname, joined_ms } = from_slice(bytes)?;
+                let StoredNode { hostname, joined_ms, is_unreported } = from_slice(bytes)?;
                 let agent = AgentId::new(agent)?;
                 let node = self.add_node(&agent);
                 node.hostname = hostname;
                 node.joined = Wall(joined_ms);
+                if is_unreported {
+                    self.view.unreported.insert(agent);
+                }
             }
             _ => {}
         }
@@ -136,9 +133,11 @@ impl Pool {
                 }
                 Object::Tag(name) => (format!("tags/{name}"), view.tags.get(&name).map(to_json)),
                 Object::Node(agent) => {
-                    let stored = view.nodes.get(&agent).map(Arc::as_ref);
-                    let stored =
-                        stored.map(|node| StoredNode { hostname: node.hostname.clone(), joined_ms: node.joined.0 });
+                    let stored = view.nodes.get(&agent).map(|node| StoredNode {
+                        hostname: node.hostname.clone(),
+                        joined_ms: node.joined.0,
+                        is_unreported: view.unreported.contains(&agent),
+                    });
                     (format!("nodes/{agent}"), stored.as_ref().map(to_json))
                 }
             };

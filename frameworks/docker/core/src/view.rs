@@ -28,9 +28,13 @@ pub struct View {
     /// The number of requests that wait for room.
     pub waiting: usize,
     pub(crate) pool: String,
+    /// Whether a backup was restored, and the master has not listed its agents since.
+    pub(crate) awaits_agents: bool,
+    /// The agents in `nodes` whose engines have not listed their containers since a backup was restored.
+    pub(crate) unreported: OrdSet<AgentId>,
     /// The containers by the ids that their engines gave them.
     pub(crate) keys_by_id: OrdMap<String, Key>,
-    /// The containers by name. A name only has several after a lost agent has returned, or a backup was restored.
+    /// The containers by name. A name only has several if a release before 0.6 has stored them.
     pub(crate) names: OrdSet<(String, Key)>,
     /// The pool's id of each network, by its name.
     pub(crate) network_names: OrdMap<String, String>,
@@ -121,7 +125,11 @@ impl View {
 
     /// The agents whose engines are expected back.
     pub(crate) fn absent_engines(&self) -> impl Iterator<Item = &Arc<Node>> {
-        self.nodes.values().filter(|node| node.should_have_engine() && !node.is_reporting())
+        self.nodes.values().filter(|node| self.expects_engine(node) && !node.is_reporting())
+    }
+
+    pub(crate) fn expects_engine(&self, node: &Node) -> bool {
+        node.should_have_engine() || self.unreported.contains(&node.id)
     }
 
     /// The value of the label [`docker_front_api::labels::POOL`]. It is empty until the first subscription.
@@ -190,7 +198,15 @@ impl View {
         let mut matches = with_prefix(&self.keys_by_id, reference).filter_map(owned);
         match (matches.next(), matches.next()) {
             (Some(found), None) => Ok(found),
-            (None, _) => Err(Refusal::NotFound(format!("No such container: {reference}"))),
+            (None, _) => {
+                // An engine may have created a container whose id the front has not stored.
+                let unfinished = keys_under(&self.names, name).filter_map(|key| self.containers.get(key));
+                if let Some(found) = unfinished.filter(is_on_agent).find(|found| found.owner == owner) {
+                    self.ready(&found.agent)?;
+                }
+                let missing = || Refusal::NotFound(format!("No such container: {reference}"));
+                Err(self.cannot_tell("container", reference).unwrap_or_else(missing))
+            }
             _ => Err(Refusal::Invalid(format!("Multiple IDs found with provided prefix: {reference}"))),
         }
     }

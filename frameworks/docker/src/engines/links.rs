@@ -5,15 +5,17 @@ use crate::tunnel::{self, Greeting, INVITE_ME, Invitation, Opener, Stream, Targe
 use docker_front_core::{NodeReport, OTHER_VERSION_SUFFIX};
 use proffer_client::{secrets, tls::Keyring};
 use proffer_framework::Handle;
-use proto_types::{AgentId, ExecutorId, SchedulerEvent};
+use proto_types::{AgentId, ExecutorId, SchedulerEvent, retry::Backoff};
 use std::{
     collections::BTreeMap,
     io,
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    time::Duration,
 };
 use tokio::{
     io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, BufReader},
     sync::mpsc,
+    time::sleep,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -22,6 +24,8 @@ const REPORTS_MAX: usize = 256;
 
 /// The longest report: that with all containers of an agent.
 const REPORT_BYTES_MAX: u64 = 256 << 20;
+
+const INVENTORY_RETRY: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
 
 pub(crate) struct Setup {
     /// Where agents reach this instance, `host:port`.
@@ -175,7 +179,7 @@ impl Engines {
                     if let NodeReport::EngineUp { engine, .. } = &report {
                         let oldest = engine.min_api_version().unwrap_or_default();
                         *link.oldest_version.lock().unwrap_or_else(PoisonError::into_inner) = oldest;
-                        self.report_inventory(agent).await?;
+                        self.report_inventory(agent).await;
                     }
                     if self.0.reports.send((agent.clone(), report)).await.is_err() {
                         return Ok(());
@@ -187,14 +191,17 @@ impl Engines {
     }
 
     /// It comes before the engine counts as ready, so that no volume that it has starts empty on another one.
-    /// An error ends the tunnel, and the node executor then connects again.
-    async fn report_inventory(&self, agent: &AgentId) -> io::Result<()> {
-        let Some(pool) = self.0.pool.get() else { return Ok(()) };
-        let inventory = Box::pin(self.inventory(agent, pool)).await;
-        let inventory =
-            inventory.ok_or_else(|| io::Error::other("its engine has not listed its volumes and containers"))?;
-        drop(self.0.reports.send((agent.clone(), NodeReport::Inventory(inventory))).await);
-        Ok(())
+    async fn report_inventory(&self, agent: &AgentId) {
+        let Some(pool) = self.0.pool.get() else { return };
+        let mut backoff = INVENTORY_RETRY;
+        loop {
+            if let Some(inventory) = Box::pin(self.inventory(agent, pool)).await {
+                return drop(self.0.reports.send((agent.clone(), NodeReport::Inventory(inventory))).await);
+            }
+            tracing::warn!(%agent, "an engine has not listed its volumes and containers");
+            drop(self.0.reports.send((agent.clone(), NodeReport::InventoryFailed)).await);
+            sleep(backoff.next_pause()).await;
+        }
     }
 
     fn table(&self) -> MutexGuard<'_, BTreeMap<AgentId, Arc<Link>>> {

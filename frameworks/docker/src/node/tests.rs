@@ -101,6 +101,17 @@ impl World {
         (response.unwrap().into_body(), engine)
     }
 
+    /// Answers both requests for an inventory. The engine has no containers.
+    async fn answer_inventory(&self, status: &str, volumes: &str) {
+        for _ in 0..2 {
+            let mut engine = self.engine.accept().await.unwrap().0;
+            let is_volumes = head(&mut engine).await.starts_with("GET /volumes");
+            let (status, body) = if is_volumes { (status, volumes) } else { ("200 OK", "[]") };
+            let answer = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+            engine.write_all(answer.as_bytes()).await.unwrap();
+        }
+    }
+
     async fn assert_usable(&self) {
         let (body, _engine) = self.exchange(Body::empty(), "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok").await;
         assert_eq!(axum::body::to_bytes(body, 9).await.unwrap(), "ok");
@@ -172,6 +183,20 @@ async fn errors_say_whether_the_engine_or_the_agent_is_missing() {
     tunnel.abort();
     assert_eq!(reports.recv().await, Some((agent(), NodeReport::Disconnected)));
     assert!(matches!(engines.get(&agent(), "/info").await, Err(engines::Error::Away(_))));
+}
+
+#[tokio::test]
+async fn an_engine_is_asked_for_its_volumes_again_before_it_counts_as_ready() {
+    let mut world = World::new().await;
+    world.node.change(|state| state.engine_up(Default::default(), Vec::new()));
+    world.answer_inventory("500 Internal Server Error", r#"{"message":"the plugin does not answer"}"#).await;
+    assert_eq!(world.reports.recv().await, Some((agent(), NodeReport::InventoryFailed)));
+
+    world.answer_inventory("200 OK", r#"{"Volumes":[{"Name":"data","Labels":{"proffer.owner":"ann"}}]}"#).await;
+    let Some((_, NodeReport::Inventory(inventory))) = world.reports.recv().await else { panic!("no inventory") };
+    assert_eq!(inventory.volumes[0].name, "data");
+    assert!(matches!(world.reports.recv().await, Some((_, NodeReport::EngineUp { .. }))));
+    world.assert_usable().await;
 }
 
 #[tokio::test]

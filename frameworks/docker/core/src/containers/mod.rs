@@ -1,5 +1,6 @@
 //! The table of containers. Every change goes through here, so that the indexes stay right.
 
+mod name_conflicts;
 mod reports;
 mod review;
 
@@ -82,9 +83,10 @@ pub(crate) struct Progress {
     unclaimed_since: Option<Monotonic>,
     /// Since when the engine has answered the core's own requests to start the container with errors.
     start_fails_since: Option<Monotonic>,
-    /// When the core's last request to start, stop or remove the container is repeated.
+    /// When the core's last request to start, stop, rename or remove the container is repeated.
     start_at: Option<Monotonic>,
     stop_at: Option<Monotonic>,
+    rename_at: Option<Monotonic>,
     remove_at: Option<Monotonic>,
     /// The same for a correction of `is_interrupted`.
     correct_at: Option<Monotonic>,

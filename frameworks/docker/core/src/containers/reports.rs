@@ -65,12 +65,17 @@ pub(crate) fn signed_labels(pool: &Pool, container: &Container) -> Labels {
 impl Pool {
     /// Takes the complete list of an agent's containers.
     pub(crate) fn on_all_containers(&mut self, agent: &AgentId, containers: Vec<ReportedContainer>) {
+        let before = self.view.containers.clone();
         let mut missing: BTreeSet<Key> = self.containers.on_agent(agent).into_iter().collect();
         for reported in containers {
             let name = reported.name.trim_start_matches('/').to_owned();
             if let Some(key) = self.on_container(agent, reported) {
                 // Single reports can be older than a rename. This list shows a rename that a crash has cut short.
-                self.change(&key, |container| container.name = name);
+                self.change(&key, |container| {
+                    if !container.needs_rename {
+                        container.name = name;
+                    }
+                });
                 missing.remove(&key);
             }
         }
@@ -82,10 +87,24 @@ impl Pool {
                 progress.missing_at.get_or_insert(self.now.monotonic + APPEAR_WITHIN);
             }
         }
+        // This comes last, because a container in the list may have the name of a missing or renamed one.
+        for key in self.containers.on_agent(agent) {
+            if before.get(&key).map(|old| &old.name) != self.view.containers.get(&key).map(|new| &new.name) {
+                self.resolve_name_conflict(&key);
+            }
+        }
+    }
+
+    /// Takes the report of a single container.
+    pub(crate) fn on_one_container(&mut self, agent: &AgentId, reported: ReportedContainer) {
+        let is_new = self.view.container_by_id(&reported.id).is_none();
+        if let Some(key) = self.on_container(agent, reported).filter(|_| is_new) {
+            self.resolve_name_conflict(&key);
+        }
     }
 
     /// Returns the container's key if it belongs to the pool.
-    pub(crate) fn on_container(&mut self, agent: &AgentId, reported: ReportedContainer) -> Option<Key> {
+    fn on_container(&mut self, agent: &AgentId, reported: ReportedContainer) -> Option<Key> {
         let key = Key(reported.labels.get(labels::KEY)?.clone());
         let Some(known) = self.view.containers.get(&key) else { return self.on_unknown_container(agent, reported) };
         // An image that was committed from a container passes its labels on to others.
@@ -114,6 +133,7 @@ impl Pool {
                 container.is_restored = false;
                 container.resumes = reported.is_interrupted.unwrap_or(container.resumes);
             }
+            container.needs_rename &= container.name != reported.name.trim_start_matches('/');
             container.id = reported.id;
             container.state = reported.state;
         });
@@ -193,6 +213,7 @@ impl Pool {
             has_restart_policy: record.has_restart_policy,
             resumes: record.has_restart_policy && reported.is_interrupted == Some(true),
             is_restored: false,
+            needs_rename: false,
             claim: None,
             replaces: None,
             is_starting: false,

@@ -98,6 +98,7 @@ impl Pool {
             self.review_idle_claim(container, has_starts, deadlines);
             self.review_age(container, deadlines);
             self.review_interruption(container, deadlines);
+            self.review_name(container, deadlines);
         }
     }
 
@@ -167,6 +168,13 @@ impl Pool {
             let agent = container.agent.clone();
             let key = container.key.clone();
             self.outbox.push(Action::CorrectInterruption { agent, key, is_interrupted: container.resumes });
+        }
+    }
+
+    fn review_name(&mut self, container: &Container, deadlines: &mut Deadlines) {
+        if container.needs_rename && deadlines.repeats(&mut self.progress(&container.key).rename_at) {
+            let Container { agent, id, name, .. } = container.clone();
+            self.outbox.push(Action::RenameContainer { agent, id, name });
         }
     }
 

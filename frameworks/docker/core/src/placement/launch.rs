@@ -117,6 +117,7 @@ impl Pool {
             has_restart_policy: placement.has_restart_policy,
             resumes: false,
             is_restored: false,
+            needs_rename: false,
             claim: None,
             replaces,
             is_starting: false,

@@ -52,7 +52,10 @@ impl Pool {
     pub(super) fn pins(&self, placement: &Placement) -> Result<Pins, Refusal> {
         let owner = &placement.owner;
         let mut pins = Pins::default();
-        let invalid = |refusal: Refusal| Refusal::Invalid(refusal.to_string());
+        let invalid = |refusal| match refusal {
+            Refusal::NotFound(message) => Refusal::Invalid(message),
+            other => other,
+        };
         let networks = placement.networks.iter();
         for reference in networks.filter(|name| !name.is_empty() && !BUILT_IN_NETWORKS.contains(&name.as_str())) {
             let network = self.view.network(owner, reference).map_err(invalid)?;
@@ -61,7 +64,9 @@ impl Pool {
         }
         let mut of_copy = None;
         for name in &placement.volumes {
-            match self.own_volume(owner, name)? {
+            let volume = self.own_volume(owner, name)?;
+            self.view.check_volume_is_located(name)?;
+            match volume {
                 // It holds no data of containers, so the client can send it to another agent.
                 Some(volume) if volume.is_read_only_copy() => of_copy = of_copy.or_else(|| volume.agent.clone()),
                 Some(volume) => self.pin(&mut pins, volume.agent.as_ref(), Pin::Volume(name.clone()))?,

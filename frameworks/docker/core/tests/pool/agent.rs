@@ -214,6 +214,13 @@ impl Agent {
         self.follow(key);
     }
 
+    pub(crate) fn rename(&mut self, id: &str, name: String) {
+        let Some(container) = self.containers.values_mut().find(|container| container.id == id) else { return };
+        container.name = name;
+        let report = NodeReport::Container(container.clone());
+        self.report(report);
+    }
+
     pub(crate) fn remove(&mut self, key: &str) {
         if let Some(container) = self.containers.remove(key) {
             self.report(NodeReport::Removed(container.id));

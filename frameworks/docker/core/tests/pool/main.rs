@@ -8,6 +8,7 @@ mod names;
 mod nodes;
 mod placement;
 mod ports;
+mod restores;
 mod scale;
 mod sharing;
 mod store;

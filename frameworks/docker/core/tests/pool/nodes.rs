@@ -100,6 +100,18 @@ fn an_engine_that_is_down_fails_only_its_own_containers() {
 }
 
 #[test]
+fn an_engine_that_does_not_list_its_volumes_is_a_problem_and_keeps_its_containers() {
+    let mut world = World::new();
+    let db = world.run(container("db", 100));
+    world.agents[0].report(NodeReport::InventoryFailed);
+    world.pass(400);
+    let wanted = "503 agent node1 is away: its engine has not listed its volumes and containers";
+    assert_eq!(refusal(world.view().ready(&db.agent)), wanted);
+    assert_eq!(world.problems(), ["the Docker engine of node1 cannot be reached"]);
+    assert_eq!(world.claim(&db), Some(TaskState::Running));
+}
+
+#[test]
 fn only_an_engine_that_is_too_new_for_the_front_is_left_out() {
     let mut world = World::new();
     let upgrade = |world: &mut World, index: usize, newest, oldest| {
@@ -198,6 +210,17 @@ fn a_start_is_not_repeated_after_the_engine_has_answered_or_the_owner_has_stoppe
 }
 
 #[test]
+fn a_container_that_its_owner_stops_between_two_starts_frees_its_claim() {
+    let mut world = World::new();
+    let key = lose_the_start_after_a_drain(&mut world);
+    world.ask(Command::StayStopped(key.clone())).unwrap();
+    world.pass(2);
+    // Its ports would stay in use, and another drain of that claim would start the container again.
+    assert!(!world.view().containers[&key].is_active());
+    assert!(world.agents[0].tasks.is_empty());
+}
+
+#[test]
 fn a_start_that_fails_is_repeated_for_two_minutes() {
     for (seconds, runs) in [(100, true), (130, false)] {
         let mut world = World::new();
@@ -214,17 +237,6 @@ fn a_start_that_fails_is_repeated_for_two_minutes() {
         assert_eq!(world.agents[0].tasks.is_empty(), !runs);
         assert_eq!(world.recorded().contains(&"container_stopped"), !runs);
     }
-}
-
-#[test]
-fn a_container_that_its_owner_stops_between_two_starts_frees_its_claim() {
-    let mut world = World::new();
-    let key = lose_the_start_after_a_drain(&mut world);
-    world.ask(Command::StayStopped(key.clone())).unwrap();
-    world.pass(2);
-    // Its ports would stay in use, and another drain of that claim would start the container again.
-    assert!(!world.view().containers[&key].is_active());
-    assert!(world.agents[0].tasks.is_empty());
 }
 
 #[test]

@@ -126,6 +126,10 @@ impl World {
             agent.reports.clear();
         }
         self.subscribe();
+        if self.view().awaits_agents() {
+            let known = self.agents.iter().map(|agent| (agent.id.clone(), (*agent.info).clone())).collect();
+            self.input(Input::KnownAgents(known));
+        }
     }
 
     pub(crate) fn view(&self) -> View {
@@ -190,6 +194,9 @@ impl World {
                     Some(key) => agent.remove(&key),
                     None => {}
                 }
+            }
+            Action::RenameContainer { agent, id, name } => {
+                self.agents.iter_mut().find(|own| own.id == agent).unwrap().rename(&id, name);
             }
             Action::Acknowledge(_) | Action::CorrectInterruption { .. } | Action::Record(_) | Action::Reply(..) => {}
         }

@@ -74,6 +74,9 @@ async fn merged(call: &Call, view: &View) -> Result<Vec<(u64, Value)>, Failure> 
             images::hide_others(call, &mut entry);
             adapt_config(call, view, container, &mut entry);
             adapt_networks(view, container, &mut entry);
+            if container.needs_rename {
+                entry["Names"] = json!([format!("/{}", container.name)]);
+            }
             if matches!(call.term.names, Names::Agent) {
                 for name in entry["Names"].as_array_mut().into_iter().flatten() {
                     *name = format!("/{}{}", view.hostname(&agent), text(name)).into();
@@ -98,6 +101,9 @@ pub(crate) async fn inspect(call: Call, _: Request) -> Result<Response, Failure>
     adapt_networks(&view, &container, &mut described);
     if !call.is_privileged() {
         hide_defaults(&mut described["HostConfig"]);
+    }
+    if container.needs_rename {
+        described["Name"] = format!("/{}", container.name).into();
     }
     described["Node"] = json!({"ID": container.agent.as_str(), "Name": view.hostname(&container.agent)});
     Ok(Json(described).into_response())

@@ -73,7 +73,13 @@ pub(crate) async fn inspect(call: Call, _: Request) -> Result<Response, Failure>
 }
 
 pub(crate) async fn remove(call: Call, _: Request) -> Result<Response, Failure> {
-    match find(&call).await? {
+    // Other requests keep their 404, because Compose only creates a network after one.
+    let view = call.term.view();
+    let found = find(&call).await.map_err(|failure| match view.cannot_tell("network", &call.name) {
+        Some(refusal) if failure.status == StatusCode::NOT_FOUND => refusal.into(),
+        _ => failure,
+    });
+    match found? {
         Found::Own(network) => delete(&call, &network).await.map(|()| StatusCode::NO_CONTENT.into_response()),
         Found::Builtin(_) => {
             Err(Failure::forbidden(format!("{} is a pre-defined network and cannot be removed", call.name)))

@@ -54,8 +54,10 @@ pub(crate) async fn prune(call: Call, _: Request) -> Result<Response, Failure> {
 }
 
 async fn delete_own(call: &Call, reference: &str, even_if_unowned: bool) -> Result<(), Failure> {
-    let volume = call.term.view().volume(call.owner().as_str(), reference)?.clone();
-    delete(&call.term, &volume, even_if_unowned).await
+    let view = call.term.view();
+    let found = view.volume(call.owner().as_str(), reference);
+    let volume = found.map_err(|missing| view.cannot_tell("volume", reference).unwrap_or(missing))?;
+    delete(&call.term, volume, even_if_unowned).await
 }
 
 /// Removes the record, and each engine's volume of that name and owner. A volume that was made at the engine has no owner.
@@ -65,6 +67,7 @@ pub(in crate::api) async fn delete(term: &Term, volume: &Volume, even_if_unowned
     if let Some(container) = view.volume_user(&volume.name) {
         return Err(Failure::conflict(format!("remove {}: volume is in use - [{}]", volume.name, container.id)));
     }
+    view.check_volume_is_located(&volume.name)?;
     let is_there = |agent: &&AgentId| match &volume.agent {
         Some(pinned) if pinned == *agent => !view.gone.contains(pinned),
         Some(_) => volume.earlier_agents.contains(agent.as_str()) && view.ready(agent).is_ok(),
