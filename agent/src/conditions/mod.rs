@@ -7,7 +7,12 @@ mod disks;
 pub(crate) mod engine;
 pub(crate) mod users;
 
-use crate::{event::Event, gc::images::Images, resources::disk::Disk, usage::Usages};
+use crate::{
+    event::Event,
+    gc::images::{Images, Unremoved},
+    resources::disk::Disk,
+    usage::Usages,
+};
 use agent_core::Input;
 use agent_executor::layout::Layout;
 use disks::Disks;
@@ -37,8 +42,10 @@ pub(crate) async fn start(
     let (address, address_checks) = name.watch();
     let (engine_state, engine) = watch::channel(Default::default());
     let engine_checks = engine::run(images.engine.clone(), engine_state);
-    let checks = Checks { layout, headroom, usages, address, engine: engine.clone(), disk, events }.start().await;
-    let all = async move { tokio::join!(checks, address_checks, engine_checks, images.run(engine)) };
+    let (report, unremoved) = watch::channel(None);
+    let checks = Checks { layout, headroom, usages, address, engine: engine.clone(), unremoved, disk, events };
+    let checks = checks.start().await;
+    let all = async move { tokio::join!(checks, address_checks, engine_checks, images.run(engine, report)) };
     tokio::spawn(stop.clone().run_until_cancelled_owned(Box::pin(all)));
 }
 
@@ -49,6 +56,7 @@ struct Checks {
     usages: Usages,
     address: watch::Receiver<Option<AgentCondition>>,
     engine: watch::Receiver<EngineState>,
+    unremoved: watch::Receiver<Option<Unremoved>>,
     /// Gets each measurement of the work directory's disk.
     disk: watch::Sender<Option<Disk>>,
     events: mpsc::Sender<Event>,
@@ -72,7 +80,8 @@ impl Checks {
         let description = engine.description().cloned();
         let disks = spawn_blocking(move || before.measure(&layout, description)).await.unwrap_or_default();
         self.disk.send_replace(disks.own);
-        let mut conditions = disks.conditions(self.headroom, &self.usages);
+        let unremoved = self.unremoved.borrow().clone();
+        let mut conditions = disks.conditions(self.headroom, || self.usages.largest_writers(), unremoved.as_ref());
         conditions.extend(self.address.borrow().iter().cloned().chain(engine.condition()));
         conditions.extend(self.usages.volumes_over_size());
         // Also if nothing has changed, because a driver that has begun anew knows none.

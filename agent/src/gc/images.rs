@@ -31,15 +31,38 @@ pub(crate) struct Images {
     pub(crate) policy: Policy,
 }
 
+/// An image that could not be removed lately.
+struct Stay {
+    tried: Instant,
+    /// Why an image stays that nothing needs.
+    error: Option<String>,
+}
+
+/// The unused images that stay although their disk is short of room.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Unremoved {
+    pub(crate) count: usize,
+    /// Why one of them stays.
+    pub(crate) example: String,
+}
+
+impl Unremoved {
+    fn among(stayed: &BTreeMap<String, Stay>) -> Option<Self> {
+        let mut errors = stayed.values().filter_map(|stay| stay.error.as_ref());
+        let example = errors.next()?.clone();
+        Some(Self { count: 1 + errors.count(), example })
+    }
+}
+
 impl Images {
-    /// Looks after each check of the engine.
-    pub(crate) async fn run(self, mut state: watch::Receiver<EngineState>) {
+    /// Looks after each check of the engine, and reports the images that it cannot remove.
+    pub(crate) async fn run(self, mut state: watch::Receiver<EngineState>, report: watch::Sender<Option<Unremoved>>) {
         let mut stayed = BTreeMap::new();
         let mut refreshed = Instant::now();
         while state.changed().await.is_ok() {
             let directory = state.borrow_and_update().description().map(|engine| engine.image_directory.clone());
             let Some(directory) = directory else { continue };
-            stayed.retain(|_, tried: &mut Instant| tried.elapsed() < RETRY_AFTER);
+            stayed.retain(|_, stay: &mut Stay| stay.tried.elapsed() < RETRY_AFTER);
             if self.lacks_room(&directory).await {
                 Box::pin(self.collect(&directory, &mut stayed)).await;
             } else if refreshed.elapsed() >= self.policy.interval {
@@ -47,6 +70,7 @@ impl Images {
                 refreshed = Instant::now();
                 self.kept_digests().await;
             }
+            report.send_replace(Unremoved::among(&stayed));
         }
     }
 
@@ -69,8 +93,8 @@ impl Images {
         spawn_blocking(move || kept_digests(&layout, &apps, keep)).await.ok()
     }
 
-    /// `stayed` has the ids of the images that could not be removed lately.
-    async fn collect(&self, directory: &Path, stayed: &mut BTreeMap<String, Instant>) {
+    /// The keys of `stayed` are the ids of images.
+    async fn collect(&self, directory: &Path, stayed: &mut BTreeMap<String, Stay>) {
         let layout = self.layout.clone();
         let mut images = spawn_blocking(move || PulledImage::list(&layout)).await.unwrap_or_default();
         let Some(kept) = self.kept_digests().await else { return };
@@ -80,8 +104,8 @@ impl Images {
         }
         let Ok(in_use) = self.engine.images_in_use().await else { return };
         for image in images.iter().filter(|image| !in_use.contains(&image.id) && !self.is_starting(image)) {
-            if !self.remove(image).await {
-                stayed.insert(image.id.clone(), Instant::now());
+            if let Err(stay) = self.remove(image).await {
+                stayed.insert(image.id.clone(), stay);
             } else if !self.lacks_room(directory).await {
                 return;
             }
@@ -96,18 +120,17 @@ impl Images {
         starting.filter_map(|task| task.info.as_ref()?.image_name()).any(|name| name == image.name)
     }
 
-    /// Says whether the image is gone.
-    async fn remove(&self, image: &PulledImage) -> bool {
+    async fn remove(&self, image: &PulledImage) -> Result<(), Stay> {
         match self.engine.remove_image(image).await {
             Ok(Removal::Removed) => info!(image = image.name, id = image.id, "removed an unused image to make room"),
             Ok(Removal::Absent) => {}
-            Ok(Removal::Needed) => return false,
+            Ok(Removal::Needed) => return Err(Stay { tried: Instant::now(), error: None }),
             Err(error) => {
                 warn!(image = image.name, %error, "an unused image stays");
-                return false;
+                return Err(Stay { tried: Instant::now(), error: Some(error.to_string()) });
             }
         }
         image.forget(&self.layout);
-        true
+        Ok(())
     }
 }

@@ -21,7 +21,6 @@ mod outside_stops;
 mod owners;
 mod processes;
 mod pull;
-mod registry;
 mod remove;
 mod remove_image;
 mod shared_namespaces;

@@ -6,7 +6,6 @@ use super::{
     image::{repository, short},
     image_notes::PulledImage,
     pull::{self, credentials},
-    registry,
     version::EngineKind,
 };
 use bollard::{
@@ -77,8 +76,11 @@ impl Engine {
         match answer {
             // Podman only writes after the registry has answered.
             Err(error) if engine_kind == EngineKind::Podman && error.lacks_space() => Ok(()),
-            // The credentials of a task end with it. All that can be known then is that the registry wants them.
-            Err(Error::Pull { .. }) if lacks_login && registry::wants_login(&image.name, &image.digest).await => Ok(()),
+            // The credentials of a task end with it, and a refusal does not tell whether the image is still there.
+            Err(Error::Pull { image, reason }) if lacks_login => {
+                let reason = format!("it was pulled with a login, and the agent has none for its registry: {reason}");
+                Err(Error::Pull { image, reason })
+            }
             answer => answer,
         }
     }

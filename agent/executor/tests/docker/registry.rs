@@ -243,11 +243,11 @@ async fn a_pulled_image_is_removed_only_if_it_is_unused_and_can_be_pulled_again(
 
     let image = pull().await;
     bench.clear().await;
-    assert_eq!(bench.engine.remove_image(&image).await.unwrap(), Removal::Removed, "only its task had a login");
+    let error = bench.engine.remove_image(&image).await.unwrap_err().to_string();
+    assert!(error.contains("the agent has none for its registry"), "only its task had a login: {error}");
 
-    let image = pull().await;
-    bench.clear().await;
     registry.delete_images();
+    bench.engine.remove_image(&image).await.unwrap_err();
     let error = agent.remove_image(&image).await.unwrap_err().to_string();
     assert!(error.contains("manifest unknown"), "{error}");
     drop(registry);

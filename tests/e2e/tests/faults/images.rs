@@ -35,14 +35,15 @@ struct Row {
 }
 
 /// An agent begins with the longest unused image. So it has decided on all rows once the last image is gone.
-const TABLE: [Row; 8] = [
+const TABLE: [Row; 9] = [
     Row { repository: "running", port: PUBLIC, has_login: false, stays: true },
     Row { repository: "tagged-by-hand", port: PUBLIC, has_login: false, stays: true },
     Row { repository: "deleted", port: PUBLIC, has_login: false, stays: true },
     Row { repository: "deleted-with-login", port: PUBLIC, has_login: true, stays: true },
     Row { repository: "unreachable", port: DOWN, has_login: false, stays: true },
     Row { repository: "unreachable-with-login", port: DOWN, has_login: true, stays: true },
-    Row { repository: "private", port: PRIVATE, has_login: true, stays: false },
+    Row { repository: "private", port: PRIVATE, has_login: true, stays: true },
+    Row { repository: "private-and-deleted", port: PRIVATE, has_login: true, stays: true },
     Row { repository: "public", port: PUBLIC, has_login: false, stays: false },
 ];
 
@@ -95,6 +96,7 @@ async fn only_images_that_can_be_pulled_again_go(kind: Kind, images: &str) -> Re
     docker.tag_image(&TABLE[1].image(), Some(TagImageOptionsBuilder::default().repo("mine").tag("1").build())).await?;
     public.delete("deleted")?;
     public.delete("deleted-with-login")?;
+    public.delete("private-and-deleted")?;
     drop(down);
     until("the ended containers are removed", async || {
         let all = bollard::query_parameters::ListContainersOptionsBuilder::default().all(true).build();

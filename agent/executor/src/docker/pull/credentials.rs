@@ -164,7 +164,7 @@ fn server(image: &str) -> &str {
 }
 
 /// Splits the name of an image into its registry and the rest. None: it is Docker Hub.
-pub(crate) fn registry_host(image: &str) -> (Option<&str>, &str) {
+fn registry_host(image: &str) -> (Option<&str>, &str) {
     let is_host =
         |first: &str| first.contains(['.', ':']) || first == "localhost" || first.contains(char::is_uppercase);
     match image.split_once('/') {
