@@ -33,8 +33,6 @@ pub(crate) struct OtherWorkReader {
 
 #[derive(Default)]
 struct State {
-    /// The epoch of the master that gave the last answer.
-    epoch: u64,
     work: OtherWork,
     /// The end of the last ended period, in milliseconds since 1970.
     ended_ms: u64,
@@ -56,20 +54,27 @@ fn period(wire: v1::UsagePeriod) -> UsagePeriod {
 impl State {
     fn take(&mut self, answer: v1::OtherWork) {
         let before = std::mem::take(&mut self.work.current);
-        // A new leader knows nothing of the period that the last one had begun.
-        let cut_off = Some(before).filter(|before| answer.epoch != self.epoch && !before.used.is_empty());
+        let current = answer
+            .current
+            .map(period)
+            .unwrap_or(UsagePeriod { end_ms: framework_durable::now().wall.0, ..UsagePeriod::default() });
+        let mut measurement = self.work.measurement;
+        let mut cut_off = None;
+        if answer.epoch != measurement.epoch {
+            measurement.epoch = answer.epoch;
+            measurement.earlier_until_ms = self.ended_ms.max(before.end_ms);
+            measurement.since_ms = answer.periods.first().map_or(current.end_ms, |first| first.end_ms);
+            // A new leader knows nothing of the period that the last one had begun.
+            cut_off = Some(before).filter(|before| !before.used.is_empty());
+        }
         for ended in cut_off.into_iter().chain(answer.periods.into_iter().map(period)) {
             self.ended_ms = self.ended_ms.max(ended.end_ms);
             self.unbilled.push(ended);
         }
         self.billed_elsewhere.retain(|end_ms| self.unbilled.iter().any(|period| period.end_ms == *end_ms));
         self.billed_elsewhere.extend(answer.billed_elsewhere);
-        let current = answer
-            .current
-            .map(period)
-            .unwrap_or(UsagePeriod { end_ms: framework_durable::now().wall.0, ..UsagePeriod::default() });
-        self.epoch = answer.epoch;
-        self.work = OtherWork { held: amounts(answer.held), current };
+        measurement.settled_ms = (self.unbilled.is_empty() && current.used.is_empty()).then_some(current.end_ms);
+        self.work = OtherWork { held: amounts(answer.held), current, measurement };
     }
 }
 
@@ -155,7 +160,7 @@ pub(crate) fn supply(term: &Arc<Term>) {
 }
 
 async fn keep_supplying(term: Arc<Term>) {
-    let mut told = (BTreeMap::new(), 0, 0);
+    let mut told = (BTreeMap::new(), 0, 0, 0);
     let mut told_at = Instant::now();
     loop {
         let (work, ended_ms) = term.other_work.read().await;
@@ -163,7 +168,7 @@ async fn keep_supplying(term: Arc<Term>) {
         if term.accounting.is_none() {
             term.other_work.bill(&term, term.other_work.unbilled()).await;
         }
-        let news = (work.held.clone(), work.current.used.len(), ended_ms);
+        let news = (work.held.clone(), work.current.used.len(), ended_ms, work.measurement.epoch);
         if news != told || told_at.elapsed() >= REFRESH {
             told = news;
             told_at = Instant::now();
@@ -194,5 +199,18 @@ mod tests {
             state.take(answer);
         }
         assert_eq!(state.unbilled.iter().map(|period| period.end_ms).collect::<Vec<_>>(), [10, 12, 20]);
+    }
+
+    #[test]
+    fn a_new_leaders_measurement_says_how_far_the_earlier_ones_were_seen() {
+        let mut state = State { ended_ms: 10, ..State::default() };
+        let mut seen = |answer| {
+            state.take(answer);
+            let measurement = state.work.measurement;
+            (measurement.earlier_until_ms, measurement.since_ms, measurement.settled_ms)
+        };
+        assert_eq!(seen(answer(2, &[50, 60], 62)), (10, 50, None));
+        assert_eq!(seen(answer(2, &[], 65)), (10, 50, None));
+        assert_eq!(seen(answer(3, &[], 68)), (65, 68, None));
     }
 }

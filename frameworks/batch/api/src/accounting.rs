@@ -31,6 +31,17 @@ pub struct UsageSum {
     pub gpu_seconds: f64,
 }
 
+/// A time for which the sums of usage may be incomplete.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct UsageGap {
+    /// The start, in milliseconds since 1970.
+    pub from_ms: u64,
+    /// The end, likewise.
+    pub to_ms: u64,
+    /// What may be missing, and why.
+    pub why: String,
+}
+
 impl UsageSum {
     /// Adds the amounts of another sum.
     pub fn add(&mut self, other: &Self) {

@@ -107,6 +107,7 @@ pub struct View {
     pub(crate) shares: Shares,
     /// The end of the last period of other work that `shares` includes, in milliseconds since 1970.
     pub other_work_billed_ms: u64,
+    pub(crate) coverage: Arc<crate::accounting::Coverage>,
     pub(crate) users: Users,
     pub(crate) sends_mail: bool,
     pub(crate) maintenance: Maintenance,

@@ -16,7 +16,7 @@ use axum::{
     routing::{get, post},
 };
 use batch_api::{
-    accounting::{AccountingListing, UsageSum},
+    accounting::{AccountingListing, UsageGap, UsageSum},
     listing::Selection,
 };
 use history::{Batch, JobRecord, Peer};
@@ -26,7 +26,7 @@ use proffer_server::{
 };
 use serde::Deserialize;
 use serde_json::json;
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 use tokio::sync::Semaphore;
 use utoipa::IntoParams;
 
@@ -35,9 +35,10 @@ const HOUR_MS: u64 = 3_600_000;
 /// A listing holds all its records in memory, so only a few are made at a time.
 static LISTINGS: Semaphore = Semaphore::const_new(2);
 
-pub(super) const ROUTES: [Route; 5] = [
+pub(super) const ROUTES: [Route; 6] = [
     Route::new("POST", "/v1/accounting/listing", Need::Caller),
     Route::new("GET", "/v1/accounting/usage", Need::Caller),
+    Route::new("GET", "/v1/accounting/gaps", Need::Caller),
     Route::new("GET", RECORDS_PATH, Need::View),
     Route::new("POST", RECORDS_PATH, Need::Machine),
     Route::new("GET", backup::PATH, Need::View),
@@ -58,6 +59,13 @@ struct UsagePeriod {
     from_ms: u64,
     /// The end, likewise.
     to_ms: u64,
+}
+
+impl UsagePeriod {
+    fn full_hours(&self) -> Range<u64> {
+        let round_up = |time_ms: u64| time_ms.div_ceil(HOUR_MS).saturating_mul(HOUR_MS);
+        round_up(self.from_ms)..round_up(self.to_ms)
+    }
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -87,6 +95,7 @@ pub(super) fn router() -> Router<Api> {
     Router::new()
         .route("/v1/accounting/listing", post(jobs))
         .route("/v1/accounting/usage", get(usage))
+        .route("/v1/accounting/gaps", get(gaps))
         .route(RECORDS_PATH, get(records).post(receive))
         .route(backup::PATH, get(page))
 }
@@ -100,6 +109,10 @@ pub(super) fn describe(api: &mut Description) {
     route(api, "GET /v1/accounting/usage", "Sums up the resources that jobs have held in a period.")
         .query::<UsagePeriod>()
         .answer_with(200, "One sum for each user, account and partition.", sums);
+    let gaps = list_of(&api.schema::<UsageGap>());
+    route(api, "GET /v1/accounting/gaps", "Lists the parts of a period for which the usage may be incomplete.")
+        .query::<UsagePeriod>()
+        .answer_with(200, "The gaps, the oldest first.", gaps);
     route(api, "GET /v1/accounting/records", "Reads the leader's records. Only standbys call it.")
         .query::<Position>()
         .answer_with(200, "The next records, in an internal format.", json!({ "type": "object" }));
@@ -150,13 +163,23 @@ async fn jobs(
 async fn usage(
     Extension(term): Extension<Arc<Term>>,
     Identified(caller): Identified,
-    Query(UsagePeriod { from_ms, to_ms }): Query<UsagePeriod>,
+    Query(period): Query<UsagePeriod>,
 ) -> Result<Json<Vec<UsageSum>>, Failure> {
     caller.require_lists(&term.view())?;
-    let [start, end] = [from_ms, to_ms].map(|time_ms| time_ms.div_ceil(HOUR_MS).saturating_mul(HOUR_MS));
-    let period = start..end;
+    let period = period.full_hours();
     Box::pin(term.other_work.settle()).await;
     Ok(Json(Box::pin(required(&term)?.usage(&term, &caller, std::slice::from_ref(&period))).await?.concat()))
+}
+
+async fn gaps(
+    Extension(term): Extension<Arc<Term>>,
+    Identified(caller): Identified,
+    Query(period): Query<UsagePeriod>,
+) -> Result<Json<Vec<UsageGap>>, Failure> {
+    caller.require_lists(&term.view())?;
+    required(&term)?;
+    let (work, _) = Box::pin(term.other_work.read()).await;
+    Ok(Json(term.view().usage_gaps(work.measurement, &period.full_hours())))
 }
 
 async fn records(

@@ -5,10 +5,13 @@
 //! its record. A new leader sends all records again, and the database ignores the attempts that it has.
 
 mod backlog;
+mod coverage;
 mod record;
 mod select;
 mod usage;
 
 pub(crate) use backlog::Backlog;
+pub(crate) use coverage::Coverage;
+pub use coverage::Measurement;
 pub use record::{Record, RecordKey};
 pub use usage::months;

@@ -189,6 +189,13 @@ impl Batch {
 }
 
 impl Shares {
+    /// When anybody was last charged, in milliseconds since 1970. 0: never.
+    pub(crate) fn last_charge_ms(&self) -> u64 {
+        // The sums of accounts are made anew by each leader.
+        let of_users = self.used.iter().filter(|(key, _)| !key.ends_with('/'));
+        of_users.map(|(_, usage)| usage.at_ms).max().unwrap_or(0)
+    }
+
     /// Sums up the accounts anew, and forgets what runs.
     pub(super) fn regroup(&mut self, policy: &Policy, now_ms: u64) {
         let before = std::mem::take(self);

@@ -4,7 +4,7 @@ use super::{
     fair_share::{cost_of_amounts, key_in},
     limits::{Counter, Measure, Scope},
 };
-use crate::{Batch, store::Key};
+use crate::{Batch, accounting::Measurement, store::Key};
 use batch_api::policy::Policy;
 use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 
@@ -18,6 +18,7 @@ pub struct OtherWork {
     pub held: BTreeMap<String, [u64; 3]>,
     /// The period that has not ended.
     pub current: UsagePeriod,
+    pub measurement: Measurement,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -65,6 +66,7 @@ fn key_of_other_work<'a>(policy: &Policy, owner: &'a str) -> Cow<'a, str> {
 
 impl Batch {
     pub(crate) fn on_other_work(&mut self, work: OtherWork) {
+        self.on_measurement(work.measurement);
         self.share_other_work(-1);
         let before = std::mem::replace(&mut self.view.counts.other_work, Arc::new(work));
         self.share_other_work(1);

@@ -35,6 +35,8 @@ pub(crate) enum Key {
     Usage(String),
     /// The end of the last period of other work that the usage includes.
     OtherWork,
+    /// The times for which the accounting may lack usage.
+    Coverage,
     /// An agent that is out of service, by its hostname.
     Node(String),
     /// The record of an attempt that its element no longer describes.
@@ -54,6 +56,7 @@ impl Key {
                 "policy" => Some(Self::Policy),
                 "agent-partitions" => Some(Self::AgentPartitions),
                 "other-work" => Some(Self::OtherWork),
+                "coverage" => Some(Self::Coverage),
                 "last" => Some(Self::Last),
                 "last-mail" => Some(Self::LastMail),
                 RESTORED_KEY => Some(Self::Restored),
@@ -83,6 +86,7 @@ impl fmt::Display for Key {
             Self::Policy => f.write_str("policy"),
             Self::AgentPartitions => f.write_str("agent-partitions"),
             Self::OtherWork => f.write_str("other-work"),
+            Self::Coverage => f.write_str("coverage"),
             Self::Last => f.write_str("last"),
             Self::LastMail => f.write_str("last-mail"),
             Self::Restored => f.write_str(RESTORED_KEY),

@@ -69,6 +69,7 @@ impl Batch {
             batch.recover_job(id);
             batch.dependencies.touch(id);
         }
+        batch.restore_check.last_charge_ms = batch.view.shares.last_charge_ms();
         batch.account_recovered();
         batch.on_policy_change();
         batch.propagate_changes();
@@ -115,6 +116,7 @@ impl Batch {
             }
             Key::Last => self.last_job_id = text()?.parse()?,
             Key::OtherWork => self.view.other_work_billed_ms = text()?.parse()?,
+            Key::Coverage => self.view.coverage = Arc::new(from_slice(bytes)?),
             Key::Restored => {}
             Key::AgentPartitions => {
                 self.view.agent_partitions = Arc::new(from_slice(bytes)?);

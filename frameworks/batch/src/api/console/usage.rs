@@ -19,6 +19,15 @@ const NONE: &str = "Nothing has run in these months.";
 pub(super) async fn show(context: PageContext) -> Result<Response, Failure> {
     let (names, periods): (Vec<String>, Vec<_>) = months(now().wall.0, MONTHS).into_iter().unzip();
     let read = Box::pin(accounting::required(&context.term)?.usage(&context.term, &context.caller, &periods)).await?;
+    let (work, _) = Box::pin(context.term.other_work.read()).await;
+    let view = context.term.view();
+    let mut incomplete = Vec::new();
+    for (name, month) in names.iter().zip(&periods) {
+        if !view.usage_gaps(work.measurement, month).is_empty() {
+            incomplete.push(name.as_str());
+        }
+    }
+    let note = months_note(&incomplete);
     let filter = context.request.filter();
     let mut by_month = Vec::new();
     for (name, mut sums) in names.iter().zip(read) {
@@ -35,13 +44,20 @@ pub(super) async fn show(context: PageContext) -> Result<Response, Failure> {
     let users = List::new(&context.request, &of_users, NONE).of(users, |_, _| true, |row| row);
     let page = Page::new("Jobs")
         .tabs(&TABS, "Usage")
-        .section(Section::new("By month", Body::table(&of_months, months, NONE)).note("Months start in UTC"))
+        .section(Section::new("By month", Body::table(&of_months, months, NONE)).note(note))
         .section(Section::new("By account", Body::table(&of_accounts, accounts, NONE)))
         .section(
             Section::new("By user", users)
                 .note("With pools, containers and other tasks. Services count for their group"),
         );
     Ok(context.render(&page))
+}
+
+fn months_note(incomplete: &[&str]) -> String {
+    if incomplete.is_empty() {
+        return "Months start in UTC".to_owned();
+    }
+    format!("Months start in UTC. sreport lists gaps in {}", incomplete.join(", "))
 }
 
 fn largest_first(sums: BTreeMap<&str, UsageSum>) -> Vec<(&str, UsageSum)> {

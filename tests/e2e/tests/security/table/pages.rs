@@ -92,7 +92,9 @@ fn of_batch(job: &str, case: &Case) -> (String, Value) {
         ("POST", "jobs" | "test", _) => (path, json!({"command": ["true"]})),
         (_, "listing" | "pilots", _) => (path, json!({})),
         ("PUT", "policy", _) => (path, json!({"policy": {}})),
-        (_, "usage", _) if path.starts_with("/v1") => (format!("{path}?from_ms=0&to_ms=4000000000000"), Value::Null),
+        (_, "usage" | "gaps", _) if path.starts_with("/v1") => {
+            (format!("{path}?from_ms=0&to_ms=4000000000000"), Value::Null)
+        }
         (_, "records", _) => (format!("{path}?store=other&after=0"), Value::Null),
         (_, "update", _) if path.starts_with("/v1/nodes") => (path, json!({"nodes": "ALL", "state": "resume"})),
         (_, "priority", _) => (format!("{path}?value=-1"), Value::Null),

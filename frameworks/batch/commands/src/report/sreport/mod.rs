@@ -11,7 +11,11 @@ use super::{
     },
 };
 use crate::{BatchClient, Failure, failure::print};
-use batch_api::{accounting::UsageSum, listing::Amounts, slurm::CLUSTER};
+use batch_api::{
+    accounting::{UsageGap, UsageSum},
+    listing::Amounts,
+    slurm::CLUSTER,
+};
 use clap::Parser;
 use nix::unistd::User;
 use request::{Report, Request, abbreviates};
@@ -157,6 +161,10 @@ pub(crate) async fn sreport(arguments: &[String]) -> Result<i32, Failure> {
     let table = options.style.table(FIELDS, &format)?;
     let client = BatchClient::from_environment()?;
     let sums = groups::of(&request, &client.policy().await?.policy, &usage(&client, &request).await?, resources[0].1);
+    for gap in gaps(&client, &request).await? {
+        let [from, to] = [gap.from_ms, gap.to_ms].map(|at| moment(Some(at), "Unknown"));
+        eprintln!("sreport: warning: from {from} to {to}, {}", gap.why);
+    }
     let needs_agents = options.time.3 || request.report == Report::Utilization;
     let agents = if needs_agents { client.nodes().await? } else { Vec::new() };
     let capacity: Amounts = agents.iter().map(|agent| agent.total).sum();
@@ -178,9 +186,20 @@ pub(crate) async fn sreport(arguments: &[String]) -> Result<i32, Failure> {
     print(&format!("{}{}", if has_header { &banner } else { "" }, table.render(lines))).map(|()| 0)
 }
 
+fn period_query(request: &Request) -> [(&'static str, String); 2] {
+    [("from_ms", request.period.start.to_string()), ("to_ms", request.period.end.to_string())]
+}
+
+async fn gaps(client: &BatchClient, request: &Request) -> Result<Vec<UsageGap>, Failure> {
+    match client.ask_below("accounting", Method::GET, &["gaps"], &period_query(request), None).await {
+        // A batch framework of 0.5 records no gaps.
+        Err(refusal) if refusal.lacks_route() => Ok(Vec::new()),
+        answer => Ok(answer?),
+    }
+}
+
 async fn usage(client: &BatchClient, request: &Request) -> Result<Vec<UsageSum>, Failure> {
-    let query = [("from_ms", request.period.start.to_string()), ("to_ms", request.period.end.to_string())];
-    match client.ask_below("accounting", Method::GET, &["usage"], &query, None).await {
+    match client.ask_below("accounting", Method::GET, &["usage"], &period_query(request), None).await {
         Err(refusal) if refusal.lacks_route() => {
             Err(Failure::Other("the server has no accounting; upgrade it".to_owned()))
         }
