@@ -34,6 +34,8 @@ pub struct AppDefinition {
     pub labels: Labels,
     /// As whom instances run; none: the framework's user.
     pub user: Option<String>,
+    /// Whether a client has chosen `user`, and not the server. It only changes together with `user`.
+    pub names_user: bool,
     /// The role whose resources are used; none: the framework's.
     pub role: Option<String>,
     /// What instances run in; none: a process of the agent.
@@ -125,6 +127,7 @@ impl AppDefinition {
             env: BTreeMap::new(),
             labels: Labels::new(),
             user: None,
+            names_user: false,
             role: None,
             container: None,
             networks: vec![Network::Host],

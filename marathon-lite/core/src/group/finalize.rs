@@ -34,9 +34,7 @@ pub fn finalize(
     service_ports::assign(before, &mut after, &fallbacks, version, capabilities)?;
     secrets::pin(before, &mut after, version, &capabilities.catalog);
     stable_addresses::assign(before, &mut after, version, capabilities.stable_addresses)?;
-    if let Some(user) = &capabilities.user {
-        users::assign(before, &mut after, version, user);
-    }
+    users::assign(before, &mut after, version, capabilities.user.as_deref());
     versions::bump(before, &mut after, version);
     let report = Report::default();
     validate::root(before, &after, &report);

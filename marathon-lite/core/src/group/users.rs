@@ -9,31 +9,67 @@ use crate::{
 use access::{Identity, NOBODY, OWNER};
 use std::sync::Arc;
 
-/// Gives changed apps and pods that name no user this one. Root is never kept, but another user that they had may be:
+/// A definition's user, and whether a client has chosen it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct User<'a> {
+    name: Option<&'a str>,
+    is_named: bool,
+}
+
+impl<'a> User<'a> {
+    fn of(spec: &'a RunSpec) -> Self {
+        match spec {
+            RunSpec::App(app) => Self { name: app.user.as_deref(), is_named: app.names_user },
+            RunSpec::Pod(pod) => Self { name: pod.user.as_deref(), is_named: pod.names_user },
+        }
+    }
+
+    fn put_into(self, spec: &RunSpec) -> RunSpec {
+        let user = self.name.map(str::to_owned);
+        let names_user = self.is_named;
+        match spec {
+            RunSpec::App(app) => {
+                RunSpec::App(Arc::new(AppDefinition { user, names_user, ..AppDefinition::clone(app) }))
+            }
+            RunSpec::Pod(pod) => {
+                RunSpec::Pod(Arc::new(PodDefinition { user, names_user, ..PodDefinition::clone(pod) }))
+            }
+        }
+    }
+}
+
+/// Decides the user of each changed app and pod. Without a `default`, those that name no user get none.
+pub(super) fn assign(before: &Root, after: &mut Root, version: Timestamp, default: Option<&str>) {
+    for spec in after.changed_specs(before) {
+        let old = RunSpec::find(before, spec.id()).filter(|old| old.is_pod() == spec.is_pod());
+        let user = choose(&spec, old.as_ref(), default);
+        if user != User::of(&spec) {
+            after.put_spec(user.put_into(&spec), version);
+        }
+    }
+}
+
+fn choose<'a>(spec: &'a RunSpec, old: Option<&'a RunSpec>, default: Option<&'a str>) -> User<'a> {
+    let sent = User::of(spec);
+    let wanted = if sent.name.is_some() { sent } else { User { name: default, is_named: false } };
+    let Some(old) = old else { return wanted };
+    // Marathon's clients send back what they have read, which does not make the user their choice.
+    let is_same = wanted.name == User::of(old).name;
+    let is_kept = sent.name.is_none() && default.is_some_and(|default| keeps_earlier_default(spec, old, default));
+    if is_same || is_kept { User::of(old) } else { wanted }
+}
+
+/// Whether a definition without a user keeps the one that the server gave it earlier, unless that is root:
 ///
-/// - With [`OWNER`], always. Their files on the agents may belong to it.
-/// - Otherwise if they are as before, or only scaled, so that a colleague can send the same definition again without
-///   restarting it.
-pub(super) fn assign(before: &Root, after: &mut Root, version: Timestamp, user: &str) {
-    let keeps = |old: &Option<String>| user == OWNER && old.is_some();
-    for change in after.changed_apps(before) {
-        let Some(app) = change.after.filter(|app| app.user.is_none()) else { continue };
-        let with = |user| Arc::new(AppDefinition { user, ..AppDefinition::clone(&app) });
-        let kept = change.before.filter(|old| !is_root(old.user.as_deref())).and_then(|old| {
-            let same = with(old.user.clone());
-            (keeps(&old.user) || RunSpec::App(Arc::clone(&same)).runs_the_same_as(&RunSpec::App(old))).then_some(same)
-        });
-        after.put_app(kept.unwrap_or_else(|| with(Some(user.to_owned()))), version);
+/// - With the default [`OWNER`], it always does, because its files on the agents may belong to that user.
+/// - Otherwise it does if it is as before, or only scaled, so that a colleague can send the same definition again
+///   without restarting it.
+fn keeps_earlier_default(spec: &RunSpec, old: &RunSpec, default: &str) -> bool {
+    let earlier = User::of(old);
+    if earlier.is_named || is_root(earlier.name) {
+        return false;
     }
-    for change in after.changed_pods(before) {
-        let Some(pod) = change.after.filter(|pod| pod.user.is_none()) else { continue };
-        let with = |user| Arc::new(PodDefinition { user, ..PodDefinition::clone(&pod) });
-        let kept = change.before.filter(|old| !is_root(old.user.as_deref())).and_then(|old| {
-            let same = with(old.user.clone());
-            (keeps(&old.user) || RunSpec::Pod(Arc::clone(&same)).runs_the_same_as(&RunSpec::Pod(old))).then_some(same)
-        });
-        after.put_pod(kept.unwrap_or_else(|| with(Some(user.to_owned()))), version);
-    }
+    (default == OWNER && earlier.name.is_some()) || earlier.put_into(spec).runs_the_same_as(old)
 }
 
 /// The user of the apps and pods that this caller deploys without naming one.

@@ -18,6 +18,8 @@ pub struct PodDefinition {
     pub labels: Labels,
     /// As whom its containers run, where they say nothing else.
     pub user: Option<String>,
+    /// Whether a client has chosen `user`, and not the server. It only changes together with `user`.
+    pub names_user: bool,
     pub environment: BTreeMap<String, EnvironmentValue>,
     /// At least one.
     pub containers: Vec<PodContainer>,

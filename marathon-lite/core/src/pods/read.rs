@@ -84,10 +84,12 @@ pub fn read(item: &Item<'_>, known: Option<&PathId>, capabilities: &Capabilities
     } else {
         (UpgradeStrategy::of_services(), UnreachableStrategy::default())
     };
+    let user = fields.read("user", Item::non_empty_text);
     let pod = PodDefinition {
         default_drain: capabilities.drain,
         labels: check_host::with_pod_label(&fields, placement_strategy::pod_labels(&fields)),
-        user: fields.read("user", Item::non_empty_text),
+        names_user: user.is_some(),
+        user,
         environment: fields.read("environment", read_container::environment).unwrap_or_default(),
         containers: containers.unwrap_or_default(),
         secrets: fields.read("secrets", parts::secrets).unwrap_or_default(),

@@ -1,7 +1,7 @@
 //! What callers with few permissions may change.
 
 use crate::world::{World, path};
-use access::{Identity, Kind};
+use access::{Identity, Kind, OWNER};
 use marathon_lite_core::scheduler::{Answer, Command, Edit, Force, Refused};
 use proto_types::TaskId;
 use serde_json::{Value, json};
@@ -215,6 +215,44 @@ fn a_definition_without_a_user_gets_that_of_its_sender() {
     world.command(forced(update("/shop/web", json!({"user": "root"})))).unwrap();
     world.command(apply("two")).unwrap();
     assert_eq!(user_of(&world, "/shop/web").as_deref(), Some("admin"), "an omitted user never means root");
+}
+
+/// Applies a file with an app and a pod that have these fields, and returns their users under the next leader.
+fn users_after_applying(world: &mut World, fields: &Value) -> [String; 2] {
+    let body =
+        json!({"apps": [with(app("/shop/new"), fields.clone())], "pods": [with(pod("/shop/pod"), fields.clone())]});
+    world.command(forced(Edit::Apply(body))).unwrap();
+    world.pass(5);
+    world.crash();
+    let of_pod = world.view().root.pod(&path("/shop/pod")).unwrap().user.clone();
+    [user_of(world, "/shop/new").unwrap(), of_pod.unwrap()]
+}
+
+#[test]
+fn a_named_user_leaves_with_its_line_in_the_file() {
+    for (separates_users, default) in [(false, "joe"), (true, OWNER)] {
+        let mut world = world();
+        world.caller = Some(Identity { separates_users, ..user("joe", "administrator") });
+        assert_eq!(users_after_applying(&mut world, &json!({"user": "redis"})), ["redis"; 2]);
+        world.update("/shop/new", json!({"cmd": "other"}));
+        world.pass(5);
+        assert_eq!(user_of(&world, "/shop/new").as_deref(), Some("redis"), "a partial update keeps it");
+        assert_eq!(users_after_applying(&mut world, &json!({"user": "redis"})), ["redis"; 2]);
+        assert_eq!(users_after_applying(&mut world, &json!({})), [default; 2]);
+    }
+}
+
+#[test]
+fn a_default_user_from_before_the_separation_stays_also_if_a_client_sends_it_back() {
+    let mut world = world();
+    world.caller = Some(user("joe", "administrator"));
+    assert_eq!(users_after_applying(&mut world, &json!({})), ["joe"; 2]);
+    world.caller = Some(Identity { separates_users: true, ..user("joe", "administrator") });
+    let before = world.view().root;
+    users_after_applying(&mut world, &json!({"user": "joe"}));
+    let after = world.view().root;
+    assert!(after.changed_apps(&before).is_empty() && after.changed_pods(&before).is_empty());
+    assert_eq!(users_after_applying(&mut world, &json!({"labels": {"new": "label"}})), ["joe"; 2]);
 }
 
 #[test]
