@@ -32,7 +32,7 @@ impl View {
     /// The streak of failures that is going on.
     fn streak_of(&self, spec: &RunSpec, now: Timestamp) -> Option<(&Restarts, &Streak)> {
         let restarts = self.restarts_of(spec)?;
-        let streak = restarts.streak.as_ref().filter(|streak| streak.repeats)?;
+        let streak = restarts.streak.as_ref().filter(|streak| streak.repeats && !self.has_fallen_back(spec))?;
         let ended = self.ended_runs(spec).map_or(0, |(succeeded, failed)| succeeded.saturating_add(failed));
         let instances = self.instances_of(spec.id());
         let waits = self.queue.contains_key(spec.id());
@@ -79,6 +79,9 @@ impl View {
             if is_cause {
                 return Some(format!("proffer deployment rollback {}", deployment.id));
             }
+        }
+        if let Some(value) = self.only_new_value_of(spec) {
+            return Some(value.rollback_command());
         }
         let target = self.rollback_target(spec).filter(|_| !spec.is_pod())?;
         let force = if self.locks.contains_key(spec.id()) { " --force" } else { "" };

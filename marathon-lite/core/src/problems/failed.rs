@@ -20,7 +20,7 @@ impl View {
             return None;
         }
         let is_down = !self.instances_of(id).any(Instance::serves);
-        let can_go_back = self.rollback_target(spec).is_some();
+        let can_go_back = self.rollback_target(spec).is_some() || self.only_new_value_of(spec).is_some();
         Some(Problem {
             kind: ProblemKind::ReleaseFailed,
             severity: if is_down { Severity::Critical } else { Severity::Warning },
@@ -29,7 +29,7 @@ impl View {
             title: format!("The latest release of {id} has failed"),
             reason: format!("{} {}", sentence(&failure.reason), sentence(&self.after_failure(spec))),
             remedy: if can_go_back && self.explain_obstacle(spec).is_none() {
-                spec.rollback_command()
+                self.undo_command(spec)
             } else {
                 why(spec)
             },

@@ -102,8 +102,7 @@ impl View {
             None if is_over => "it has ended".to_owned(),
             None if is_well && wanted == 1 => "its instance is running".to_owned(),
             None if is_well => format!("all {wanted} instances are running"),
-            None if is_loop && serving >= wanted && wanted == 1 => "its instance keeps exiting".to_owned(),
-            None if is_loop && serving >= wanted => "its instances keep exiting".to_owned(),
+            None if is_loop && serving >= wanted => self.keeps_exiting(&spec, wanted),
             None if wanted == 1 && serving == 0 => "its instance is not in service".to_owned(),
             None => format!("{serving} of {} {} in service", count(wanted.into(), "instance"), is_or_are(serving)),
         };
@@ -130,6 +129,12 @@ impl View {
 }
 
 impl View {
+    /// Only the instances of the newest release count for a crash loop. Those of the working one may be fine.
+    fn keeps_exiting(&self, spec: &RunSpec, wanted: u32) -> String {
+        let its = if self.fallback(spec).is_some() { "its new" } else { "its" };
+        if wanted == 1 { format!("{its} instance keeps exiting") } else { format!("{its} instances keep exiting") }
+    }
+
     fn explain_deployment(&self, id: &PathId) -> Vec<String> {
         let Some(deployment) = self.deployment_of(id) else { return Vec::new() };
         let name = &deployment.id;

@@ -242,7 +242,7 @@ fn the_value_that_worked_returns_after_forced_and_repeated_rollouts() {
         world.cluster.held = Some("a");
         let Ok(Answer::Deployed { deployment, .. }) = set(&mut world, "wrong") else { panic!() };
         let rollback = world.edit(Edit::RollBack { id: path("/shop/web"), version: None });
-        assert!(refusal(rollback).contains("`proffer secret rollback /shop/pw`"));
+        assert!(refusal(rollback).contains("`proffer secret rollback /shop/pw 1`"));
         world.command(Command::EndDeployment { id: deployment, revert: false }).unwrap();
         let Ok(Answer::Deployed { deployment, .. }) = set(&mut world, next) else { panic!() };
         world.command(Command::EndDeployment { id: deployment, revert: true }).unwrap();

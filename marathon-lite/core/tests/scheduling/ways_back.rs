@@ -1,6 +1,7 @@
 //! What commands say and refuse when older code would meet newer data, and how releases of 0.5 are read.
 
 use crate::{
+    cluster::Task,
     releases::{SIZE, force, reboot, serve, start, tasks},
     reservations,
     world::{World, path},
@@ -11,7 +12,10 @@ use marathon_lite_core::{
     scheduler::{Answer, Command, Edit, Force, Refused, SecretChange},
     secrets::{Content, Kind, Name},
 };
-use proto_types::TaskState;
+use proto_types::{
+    TaskId, TaskState,
+    problem::{Problem, ProblemKind},
+};
 use serde_json::{Value, json};
 
 fn world(fields: &Value) -> World {
@@ -65,6 +69,41 @@ fn a_release_that_keeps_its_app_down_fails_after_two_minutes_or_its_own_grace_pe
         serve(&mut world, 25);
         assert_eq!((world.running(), state(&world)), (vec!["good".to_owned()], "failed"));
     }
+}
+
+fn summary(world: &World) -> String {
+    world.view().explain(&path("/web"), Timestamp::from_millis(world.now.wall.0)).unwrap().summary
+}
+
+fn problem(world: &World) -> Problem {
+    world.view().problems(Timestamp::from_millis(world.now.wall.0)).remove(0)
+}
+
+/// Lets every instance that `is_broken` chooses crash, until the release has failed.
+fn crash_until_given_up(world: &mut World, is_broken: impl Fn(&Task) -> bool) {
+    for _ in 0..60 {
+        let broken = world.cluster.alive().filter(|(_, task)| is_broken(task));
+        let broken: Vec<TaskId> = broken.map(|(id, _)| id.clone()).collect();
+        for id in &broken {
+            world.cluster.update(id, TaskState::Failed, world.now.wall);
+        }
+        serve(world, 1);
+        if state(world) == "failed" && !world.cluster.alive().any(|(_, task)| is_broken(task)) {
+            return serve(world, 5);
+        }
+    }
+    panic!("the release has not failed: {}", summary(world));
+}
+
+#[test]
+fn the_crash_loop_of_a_release_ends_when_the_working_one_has_taken_its_place() {
+    let mut world = world(&json!({}));
+    force(&mut world, json!({"cmd": "late"}));
+    crash_until_given_up(&mut world, |task| task.command.starts_with("late"));
+    assert_eq!(world.running(), ["good"; 4]);
+    let summary = summary(&world);
+    assert!(summary.starts_with("4 of 4 instances are in service: its release has failed"), "{summary}");
+    assert_eq!(problem(&world).kind, ProblemKind::ReleaseFailed);
 }
 
 #[test]
@@ -144,6 +183,50 @@ fn a_secret_names_the_failed_release_that_it_leaves_out() {
     assert!(notes.starts_with("/web gets the secret /password with its working definition"), "{notes}");
     let values: Vec<&str> = world.cluster.alive().map(|(_, task)| task.environment["P"].as_str()).collect();
     assert_eq!((tasks(&world, "good").len(), values), (4, vec!["second"; 4]));
+}
+
+fn change_config(change: SecretChange) -> Command {
+    Command::Secret { name: Name::new(Kind::Config, "/web.conf").unwrap(), change, force: Force::IfFailing }
+}
+
+/// The latest release of `/web` has succeeded, and only brings version 2 of a configuration file.
+fn with_new_config(earlier_commands: &[&str]) -> World {
+    let mut world = reservations::world(&[("a1", SIZE)]);
+    world.command(change_config(set("first"))).unwrap();
+    let fields = json!({"secrets": {"c": {"source": "config:/web.conf"}}, "env": {"C": {"secret": "c"}}});
+    let mut world = start(world, &fields);
+    for cmd in earlier_commands {
+        force(&mut world, json!({"cmd": cmd}));
+    }
+    notes_of(&mut world, change_config(set("second")));
+    world
+}
+
+const CONFIG_ROLLBACK: &str = "proffer config rollback /web.conf 1";
+
+fn roll_back() -> Command {
+    forced(Edit::RollBack { id: path("/web"), version: None })
+}
+
+#[test]
+fn a_release_that_has_failed_with_a_new_config_names_the_rollback_of_the_config() {
+    let mut world = with_new_config(&[]);
+    crash_until_given_up(&mut world, |task| task.environment["C"] == "second");
+    let summary = summary(&world);
+    assert!(summary.contains(CONFIG_ROLLBACK) && !summary.contains("app rollback"), "{summary}");
+    assert_eq!(problem(&world).remedy, CONFIG_ROLLBACK);
+    let refusal = format!("{:?}", world.command(roll_back()).unwrap_err());
+    assert!(refusal.contains(CONFIG_ROLLBACK), "{refusal}");
+    notes_of(&mut world, change_config(SecretChange::RollBack(Some(1))));
+    assert_eq!(world.view().problems(Timestamp::from_millis(world.now.wall.0)), []);
+}
+
+#[test]
+fn the_rollback_of_an_app_says_that_it_does_not_undo_a_new_config() {
+    let refusal = format!("{:?}", with_new_config(&[]).command(roll_back()).unwrap_err());
+    assert!(refusal.contains(CONFIG_ROLLBACK), "{refusal}");
+    let notes = notes_of(&mut with_new_config(&["newer"]), roll_back());
+    assert!(notes.contains(CONFIG_ROLLBACK), "{notes}");
 }
 
 fn release(version: u32, runs: u32) -> Edit {

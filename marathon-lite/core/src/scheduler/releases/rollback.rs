@@ -13,7 +13,7 @@ use crate::{
         requests::edit::{Edited, Editor},
     },
     scope::is_within,
-    secrets::{Source, Use},
+    secrets::Source,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -120,14 +120,8 @@ impl View {
             return kept.map(|kept| self.restored(&kept, spec)).ok_or_else(missing);
         }
         self.rollback_target(spec).ok_or_else(|| {
-            let changed = |good: RunSpec| Use::all_of(spec).into_iter().find(|one| !Use::all_of(&good).contains(one));
-            Refused::Conflict(match self.fallback(spec).and_then(changed) {
-                Some(Use { name, .. }) => format!(
-                    "the release of {id} only changes {}; `proffer {} rollback {}` reverts that",
-                    name.in_words(),
-                    name.kind.word(),
-                    name.path
-                ),
+            Refused::Conflict(match self.new_value_of(spec) {
+                Some(value) => value.kept_by_rollback(id),
                 None => {
                     format!("{id} has no earlier version that worked and differs in more than instances and secrets")
                 }
@@ -142,7 +136,12 @@ impl Editor<'_> {
         let view = self.view;
         let mut notes = Vec::new();
         let (mut root, mut targets) = match (RunSpec::find(&view.root, id), to) {
-            (Some(spec), _) => (view.root.clone(), vec![view.rollback_to(&spec, to)?]),
+            (Some(spec), _) => {
+                let target = view.rollback_to(&spec, to)?;
+                let kept = view.new_value_of(&spec).filter(|value| value.is_used_by(&target));
+                notes.extend(kept.map(|value| Note::new(id, value.kept_by_rollback(id))));
+                (view.root.clone(), vec![target])
+            }
             (None, Some(version)) => (self.with_group_of(id, version)?, Vec::new()),
             (None, None) => return Err(Refused::NotFound(format!("there is no app or pod {id}"))),
         };

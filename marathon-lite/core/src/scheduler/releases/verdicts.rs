@@ -48,6 +48,16 @@ impl View {
         self.working_release(spec)
     }
 
+    /// Whether this release has failed, and the working one has taken its place: none of its instances runs or will start.
+    pub(crate) fn has_fallen_back(&self, spec: &RunSpec) -> bool {
+        let release = spec.config_version();
+        self.failed_release(spec).is_some()
+            && self.fallback(spec).is_some()
+            && self.releases_of(spec).and_then(Releases::obstacle).is_none()
+            && self.queue.get(spec.id()).is_none_or(|item| item.spec.config_version() != release)
+            && !self.instances_of(spec.id()).any(|one| one.config_version == release && one.is_wanted())
+    }
+
     /// Whether the current release is being rolled out, or has failed.
     pub(crate) fn is_unfinished(&self, spec: &RunSpec) -> bool {
         self.releases_of(spec).is_some_and(|releases| {
@@ -170,7 +180,7 @@ impl View {
                 "instances start from the working release {}, to which `{}` returns. If the cause was elsewhere, apply \
                  the definition again",
                 working.version(),
-                spec.rollback_command()
+                self.undo_command(spec)
             ),
             None if self.may_start(spec) => "its instances keep restarting".to_owned(),
             None => "no instance starts until you apply the definition again".to_owned(),
@@ -183,7 +193,7 @@ impl View {
         Some(format!(
             "the earlier release does not return by itself, because {obstacle}. Either deploy a corrected release, or go \
              back on purpose with `{}`",
-            spec.rollback_command()
+            self.undo_command(spec)
         ))
     }
 }
