@@ -54,6 +54,19 @@ fn who_leaves_the_number_of_instances_out_does_not_change_it() {
 }
 
 #[test]
+fn a_group_loses_the_dependencies_that_its_document_leaves_out() {
+    let mut world = world();
+    let dependencies = |world: &World| world.view().root.group(&path("/shop/front")).unwrap().dependencies.len();
+    let documents =
+        |front: Value| Edit::Apply(json!({"groups": [{"id": "/data"}, {"id": "/shop", "groups": [front]}]}));
+    world.deploy(documents(json!({"id": "front", "dependencies": ["/data"]})));
+    world.deploy(Edit::UpdateGroup { id: path("/shop/front"), body: json!({"apps": []}) });
+    assert_eq!(dependencies(&world), 1, "Marathon's PUT keeps them");
+    world.deploy(documents(json!({"id": "front"})));
+    assert_eq!(dependencies(&world), 0);
+}
+
+#[test]
 fn one_mistake_keeps_all_of_it_out_and_is_named() {
     let mut world = world();
     let mut body = documents();

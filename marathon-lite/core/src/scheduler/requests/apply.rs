@@ -70,7 +70,7 @@ impl Editor<'_> {
 }
 
 /// Writes into a group, or a body like one, how many instances there are of the apps and pods that do not say it, and takes
-/// out what the server only shows.
+/// out what the server only shows. A group that names no dependencies gets none, whereas Marathon's `PUT` keeps them.
 pub(super) fn complete(group: &mut Value, base: &PathId, root: &Root) {
     let named = |value: &Value| PathId::resolve(value.get("id")?.as_str()?, base).ok();
     let says = |value: &Value, key: &str| value.get(key).is_some_and(|said| !said.is_null());
@@ -95,6 +95,9 @@ pub(super) fn complete(group: &mut Value, base: &PathId, root: &Root) {
         }
     }
     for inner in elements(group, "groups") {
+        if !says(inner, "dependencies") {
+            inner["dependencies"] = json!([]);
+        }
         if let Some(id) = named(inner) {
             complete(inner, &id, root);
         }
