@@ -127,6 +127,10 @@ impl Sources {
         let mut lowest = u128::MAX;
         for ((framework, role), holding) in &self.rivals.0 {
             let lost = holding.lost_to(lack);
+            if lost.is_empty() {
+                // For example, a framework without GPUs loses nothing to an earmark that only lacks GPUs.
+                continue;
+            }
             let left = |member: &Member| member.used.plus(&holding.earmarked).minus(&lost);
             lowest = lowest.min(shares.rank_with(framework, role, about, left));
         }

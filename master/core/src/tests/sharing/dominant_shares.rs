@@ -180,6 +180,29 @@ fn a_demand_below_its_share_starts_even_if_another_role_falls_behind() {
     assert!(cluster.until_running("jobs", 4) <= scaled(12));
 }
 
+/// Only GPUs are scarce on the first agent. The role `cpus` is far below its share, but has no GPUs to lose there.
+#[test]
+fn a_role_without_gpus_does_not_turn_an_earmark_for_gpus_away() {
+    let mut cluster = Cluster::of(&["cpus:8;gpus:2", "cpus:8;gpus:2", "cpus:1;gpus:1"]);
+    let ids: Vec<_> = cluster.agents.iter().map(|agent| agent.id.clone()).collect();
+    let running = [
+        ("half", "cpus:1;gpus:1", 0),
+        ("cpus", "cpus:1", 0),
+        ("whole", "cpus:1;gpus:2", 1),
+        ("waiting", "cpus:1;gpus:1", 2),
+    ];
+    for (name, size, agent) in running {
+        cluster.add(name, 1, size, FOREVER).demand.agents = [ids[agent].clone()].into();
+        cluster.until_running(name, 1);
+    }
+    let queue = &mut cluster.get("cpus").demand;
+    queue.count = 100;
+    queue.agents = [ids[2].clone()].into();
+    cluster.get("waiting").demand = Demand::new("wide", &"cpus:1;gpus:2".parse().unwrap(), 1);
+    cluster.run(2);
+    assert_eq!(cluster.kept(), "cpus:1;gpus:1");
+}
+
 fn sizes(cpus: &'static [u32], mem: &'static [u32]) -> impl Strategy<Value = Size> {
     (select(cpus), select(mem)).prop_map(|(cpus, mem)| Size { cpus, mem })
 }
