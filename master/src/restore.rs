@@ -1,6 +1,6 @@
 //! Writes the master's part of a backup into a registry and a master's directory.
 
-use crate::{events, security::restore::later_certificates};
+use crate::{events, security::restore::LaterAccess};
 use coordination::{
     Address, Embedded, IdFile, Store, ZooKeeper,
     restore::{self, Restore},
@@ -47,8 +47,10 @@ pub enum RestoreError {
 pub struct MasterRestore {
     /// The agents that are restored as deactivated, because the backup has them draining or in maintenance.
     pub deactivated: BTreeSet<AgentId>,
-    /// Whether the machines that have joined since the backup are all known. Others must join again.
-    pub knows_later_machines: bool,
+    /// Whether the machines and users that were added since the backup are all known. Other machines must join again.
+    pub knows_later_additions: bool,
+    /// The ids of the users who were added since the backup, as far as they are known.
+    pub lost_users: Vec<String>,
     /// The ids under which services of the backup have registered again since, with their names.
     pub later_ids: BTreeMap<FrameworkId, String>,
     /// The later id of each service that was torn down, by its id in the backup.
@@ -85,10 +87,21 @@ impl MasterRestore {
         id_file.remember(&id);
         let RestoredRegistry { changes: mut registry, deactivated, later_ids, successors } =
             RestoredRegistry::new(registry, &log.present, Wall(proffer_client::datetime::now()));
-        let (later, knows_later_machines) =
-            later_certificates(&cluster.key, &registry, &log.present, &directory.join(membership::DIRECTORY));
-        registry.extend(later);
-        Ok(Self { deactivated, knows_later_machines, later_ids, successors, cluster, registry, log, member })
+        let LaterAccess { changes, is_incomplete, lost_users } =
+            LaterAccess::find(&cluster.key, &registry, &log.present, &directory.join(membership::DIRECTORY));
+        registry.extend(changes);
+        let knows_later_additions = !is_incomplete;
+        Ok(Self {
+            deactivated,
+            knows_later_additions,
+            lost_users,
+            later_ids,
+            successors,
+            cluster,
+            registry,
+            log,
+            member,
+        })
     }
 
     /// Writes the cluster's key, and replaces the registry.

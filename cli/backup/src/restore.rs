@@ -266,8 +266,8 @@ impl Stores {
                 remedy_for_later_id(role, id.as_str())
             ))?;
         }
-        if self.master.as_ref().is_some_and(|(master, _)| !master.knows_later_machines) {
-            report("if machines that have joined since the backup stay away, start them with --join and a new token")?;
+        if let Some((master, _)) = &self.master {
+            report_additions(master, report)?;
         }
         Ok(())
     }
@@ -280,6 +280,18 @@ impl Stores {
             framework.close().await;
         }
     }
+}
+
+/// Says what has become of the users and machines that were added since the backup.
+fn report_additions(master: &MasterRestore, report: Report) -> std::io::Result<()> {
+    for name in master.lost_users.iter().map(|id| access::name_of(id)) {
+        report(&format!("the backup lacks the user {name}; add them again with `proffer user add {name} --restore`"))?;
+    }
+    if !master.knows_later_additions {
+        report("if machines that have joined since the backup stay away, start them with --join and a new token")?;
+        report("the users who were added since the backup may be unknown; give their names to no other person")?;
+    }
+    Ok(())
 }
 
 /// A framework that started from nothing got a second id. The restored one does not see the tasks of that id.

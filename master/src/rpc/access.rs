@@ -107,6 +107,16 @@ fn after(directory: &Directory, changes: &[Change]) -> Directory {
     directory
 }
 
+/// The warning for a new user, if a restore may have lost a user of this name without a trace.
+fn forgotten_namesake(directory: &Directory, name: &str) -> Option<String> {
+    directory.settings.as_ref().filter(|settings| settings.has_forgotten_users)?;
+    Some(format!(
+        "this cluster was restored without a record of the users who were added after the backup. If one of them was \
+         called {name}, this user gets their jobs and files. If that was another person, run `proffer user remove \
+         {name}`, and add the user again"
+    ))
+}
+
 /// The name of the user whom a text means. Lists show a present user by their id, such as `sam~2`.
 fn name_in<'a>(directory: &Directory, text: &'a str) -> &'a str {
     let name = access::name_of(text);
@@ -227,7 +237,7 @@ impl AccessService for AccessHandler {
         let mut administrator = None;
         let add = |directory: &Directory| {
             let mut changes = Vec::from_iter(request.restore.then(|| directory.restore_user(&name)).transpose()?);
-            changes.extend(directory.add_user(&caller, &name, &account)?);
+            changes.extend(after(directory, &changes).add_user(&caller, &name, &account)?);
             changes.extend(after(directory, &changes).create_token(&caller, new, datetime::now())?);
             // The caller would be locked out by their own command.
             if let Some(first) =
@@ -244,7 +254,8 @@ impl AccessService for AccessHandler {
         let id = access.directory().user(&name).map(|user| user.id().to_owned()).filter(|id| *id != name);
         let renamed = id
             .map(|id| format!("a removed user was called {name}, so jobs, reports and the policy call this one {id}"));
-        let notes = renamed.into_iter().chain(access.task_user_warnings()).collect();
+        let forgotten = forgotten_namesake(&access.directory(), &name).filter(|_| !request.restore);
+        let notes = renamed.into_iter().chain(forgotten).chain(access.task_user_warnings()).collect();
         Ok(Response::new(v1::CreatedToken { administrator_token, notes, ..created(&access, &token, &hash) }))
     }
 

@@ -32,7 +32,7 @@ pub(crate) enum Action {
         /// Lifetime of the token. Default: forever.
         #[arg(long, value_name = "TIME", value_parser = validity)]
         valid: Option<u64>,
-        /// Bring back the removed user of this name, with their work. Default: a new user inherits nothing.
+        /// Bring back the removed or lost user of this name, with their work. Default: a new user inherits nothing.
         #[arg(long)]
         restore: bool,
         /// Print only the token.

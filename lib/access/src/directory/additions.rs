@@ -35,6 +35,9 @@ pub struct OwnerRecord {
     pub is_removed: bool,
     /// For a removed user: the id of the user who has got their work.
     pub successor: Option<String>,
+    /// Whether a restore has lost the user with this id, and no operator has said yet whether that user returns.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_lost: bool,
 }
 
 impl Addition {

@@ -9,6 +9,7 @@ mod login_nodes;
 mod machines;
 mod records;
 mod removal;
+mod restore;
 pub mod secrets;
 #[cfg(test)]
 mod tests;

@@ -19,6 +19,9 @@ pub struct Settings {
     /// The hashes of the users' tokens that were withdrawn last, each with its user. The audit log names them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub withdrawn: Vec<(String, String)>,
+    /// Whether a backup was restored without a record of the users who were added after it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_forgotten_users: bool,
 }
 
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

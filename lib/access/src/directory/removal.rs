@@ -11,12 +11,12 @@ pub(super) fn principal(id: &str) -> String {
 }
 
 /// The id of the `number`th user with this name.
-fn id(name: &str, number: u32) -> String {
+pub(super) fn id(name: &str, number: u32) -> String {
     if number == 1 { name.to_owned() } else { format!("{name}{REUSE_MARK}{number}") }
 }
 
 impl Directory {
-    fn removed(&self, id: &str) -> Option<&OwnerRecord> {
+    pub(super) fn removed(&self, id: &str) -> Option<&OwnerRecord> {
         self.owners.get(&principal(id)).filter(|record| record.is_removed)
     }
 
@@ -46,13 +46,13 @@ impl Directory {
         Ok(id)
     }
 
-    /// The id that `user` means to [`Self::remove_user`]: the present holder of a name, or else the last one.
+    /// The id that `user` means to [`Self::remove_user`]: the present or lost holder of a name, or else the last one.
     #[must_use]
     pub fn id_to_remove(&self, user: &str) -> String {
         match user.split_once(REUSE_MARK) {
             Some((name, "1")) => name.to_owned(),
             Some(_) => user.to_owned(),
-            None if self.accounts.contains_key(user) => self.present_id(user),
+            None if self.accounts.contains_key(user) || self.lost_id(user).is_some() => self.present_id(user),
             None => self.removed_ids(user).last().unwrap_or_else(|| user.to_owned()),
         }
     }
@@ -90,6 +90,9 @@ impl Directory {
 
     fn remove_account(&self, caller: &Identity, id: &str) -> Result<Vec<Change>, Refusal> {
         let name = name_of(id);
+        if self.lost_id(name).is_some_and(|lost| lost == id) {
+            return Ok(Vec::new());
+        }
         let has_login_node = || self.tokens.values().any(|token| token.is_of_login_node());
         if !self.accounts.contains_key(id) && check_name(id).is_ok() && has_login_node() {
             return Ok(Vec::new());
@@ -150,15 +153,16 @@ impl Directory {
         )
     }
 
-    /// Gives the id of the last removed user of this name back, to the user who is added with these changes.
+    /// Gives the id of the lost or last removed user of this name back, to the user who is added with these changes.
     ///
     /// # Errors
-    /// No user of this name was removed.
+    /// No user of this name was lost or removed.
     pub fn restore_user(&self, name: &str) -> Result<Change, Refusal> {
-        let id = self.removed_ids(name).last();
+        let id = self.lost_id(name).or_else(|| self.removed_ids(name).last());
         let id = id.ok_or_else(|| Refusal::NotFound(format!("no user {name:?} was removed; leave out --restore")))?;
         Ok(self.change_owner(&principal(&id), |record| {
             record.is_removed = false;
+            record.is_lost = false;
             record.successor = None;
         }))
     }

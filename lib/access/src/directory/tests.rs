@@ -32,6 +32,7 @@ fn new_token(kind: Kind, name: &str, hash: &str) -> NewToken {
 }
 
 mod owners;
+mod restore;
 mod secrets;
 
 impl World {

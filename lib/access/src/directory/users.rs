@@ -66,7 +66,7 @@ impl Directory {
     /// it a new secured cluster, whose owners get their own Unix ids.
     ///
     /// # Errors
-    /// The name is wrong or taken, or the caller lacks one of the user's permissions.
+    /// The name is wrong, taken or that of a lost user, or the caller lacks one of the user's permissions.
     pub fn add_user(&self, caller: &Identity, name: &str, change: &AccountChange) -> Result<Vec<Change>, Refusal> {
         check_name(name)?;
         let account = change.applied_to(&Account { limits: Limits::USUAL, ..Account::default() })?;
@@ -77,6 +77,7 @@ impl Directory {
                  for a new token"
             )));
         }
+        self.refuse_lost_name(name)?;
         let open = self.settings.as_ref().filter(|settings| settings.is_open);
         let closed = open.map(|settings| Change::Settings(Settings { is_open: false, ..settings.clone() }));
         let separated = open.map(|_| Addition::TaskUsers(TaskUsers { is_separate: true, ..self.task_users }).into());

@@ -240,3 +240,39 @@ async fn later_machines_keep_their_certificates_and_later_frameworks_their_owner
     ensure!(frameworks.contains("user:admin"), "{frameworks}");
     Ok(())
 }
+
+#[harness::test]
+async fn no_other_person_gets_the_work_of_a_lost_user_in_silence() -> Result<()> {
+    let site = site()?;
+    let mut master = site.found("").await?;
+    let start = async || {
+        let master = site.start("master", &format!("master --listen {} --secure", site.masters))?;
+        site.eventually("user list", |users| users.contains("admin")).await.map(|_| master)
+    };
+    site.run("backup create file").await?;
+    site.run("user add kim --may jobs").await?;
+    site.run("user add sam --may jobs").await?;
+    master.signal(Signal::SIGTERM)?;
+    master.ended().await?;
+    let report = site.run("backup restore file --master-dir master").await?;
+    ensure!(report.contains("proffer user add kim --restore") && !report.contains("unknown"), "{report}");
+    master = start().await?;
+    let refusal = site.refusal("", "user add sam --may jobs").await?;
+    ensure!(refusal.contains("proffer user remove sam"), "{refusal}");
+    site.run("user add kim --may jobs --restore").await?;
+    site.run("user remove sam").await?;
+    site.run("user add sam --may jobs").await?;
+    let users = site.run("user list").await?;
+    ensure!(users.contains("sam~2") && users.contains("kim "), "{users}");
+
+    master.signal(Signal::SIGTERM)?;
+    master.ended().await?;
+    fs::remove_file(site.home().join("master/registry.redb"))?;
+    fs::remove_file(site.home().join("master/security/records"))?;
+    let report = site.run("backup restore file --master-dir master").await?;
+    ensure!(report.contains("may be unknown"), "{report}");
+    let _master = start().await?;
+    let added = site.run_as("", "user add kim --may jobs").await?;
+    ensure!(added.errors.contains("If one of them was called kim"), "{added:?}");
+    Ok(())
+}

@@ -5,7 +5,7 @@ use crate::{OWNER, Owner};
 
 impl World {
     /// The user of an owner's next task.
-    fn unix_user(&mut self, owner: Owner<'_>) -> String {
+    pub(super) fn unix_user(&mut self, owner: Owner<'_>) -> String {
         if let UnixUser::Unnumbered(key) = self.0.unix_user(owner) {
             self.run(|directory| directory.number(&key)).unwrap();
         }
@@ -13,12 +13,12 @@ impl World {
         user
     }
 
-    fn remove(&mut self, name: &str, successor: Option<&str>) {
+    pub(super) fn remove(&mut self, name: &str, successor: Option<&str>) {
         let ann = self.user("ann");
         self.run(|directory| directory.remove_user(&ann, name, successor)).unwrap();
     }
 
-    fn set_task_users(&mut self, is_separate: bool, uids: &str) {
+    pub(super) fn set_task_users(&mut self, is_separate: bool, uids: &str) {
         let ann = self.user("ann");
         let wanted = TaskUsers { is_separate, uids: uids.parse().unwrap() };
         self.run(|directory| directory.set_task_users(&ann, wanted)).unwrap();
