@@ -17,7 +17,7 @@ use proffer_proto::v1::{
     RefusedReason, TaskState, agent_data::Data, agent_message, executor_event::Event, master_message::Message,
 };
 use proffer_server::shutdown::CancellationToken;
-use std::{fs, path::Path};
+use std::{assert_matches, fs, path::Path};
 use world::{
     Executor, KillExecutorsOnDrop, Master, get, launch, launch_custom, launch_fetched, launch_sized, options, pids,
     within,
@@ -100,7 +100,7 @@ async fn tasks_outlive_the_agent() {
     let acknowledgement = AgentAcknowledgement { framework_id: "f".to_owned(), task_id: "a".to_owned(), sequence: 2 };
     link.send(1, Message::Acknowledge(AgentAcknowledge { acknowledgements: vec![acknowledgement] })).await;
     link.send(1, Message::Ping(Ping { number: 9 })).await;
-    assert_eq!(link.receive().await, agent_message::Message::Pong(Pong { number: 9, ..Pong::default() }));
+    assert_matches!(link.receive().await, agent_message::Message::Pong(Pong { number: 9, disk_full: false, .. }));
     running.stop().await;
 }
 
@@ -125,7 +125,7 @@ async fn a_new_leader_learns_how_tasks_ended_whose_sandboxes_are_kept() {
         link.send(1, Message::Acknowledge(AgentAcknowledge { acknowledgements: vec![acknowledgement] })).await;
     }
     link.send(1, Message::Ping(Ping { number: 9 })).await;
-    assert_eq!(link.receive().await, agent_message::Message::Pong(Pong { number: 9, ..Pong::default() }));
+    assert_matches!(link.receive().await, agent_message::Message::Pong(Pong { number: 9, disk_full: false, .. }));
     running.stop().await;
 
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
@@ -327,7 +327,7 @@ async fn an_agent_that_is_gone_ends_its_tasks_and_itself_until_it_is_to_join_ane
     let (mut link, register) = master.admit(1).await;
     assert_eq!((&*register.agent_id, &*register.cluster_id, register.tasks.len()), ("", "cluster-1", 0));
     link.send(1, Message::Ping(Ping { number: 9 })).await;
-    assert_eq!(link.receive().await, agent_message::Message::Pong(Pong { number: 9, ..Pong::default() }));
+    assert_matches!(link.receive().await, agent_message::Message::Pong(Pong { number: 9, disk_full: false, .. }));
     running.stop().await;
     // It is another agent now.
     let running = agent::start(options).await.unwrap();

@@ -2,8 +2,7 @@
 //! the effect out.
 
 use crate::{
-    Agent, AgentView, Body, Change, ConnectionId, Effect, LinkId, LogIndex, journal::fact::Fact,
-    link::RegistrationState, sabotage::Switch,
+    Agent, AgentView, Body, Change, ConnectionId, Effect, LinkId, LogIndex, journal::fact::Fact, sabotage::Switch,
 };
 use proto_types::{executor_messages::ToExecutor, link::FromAgent};
 use std::sync::Arc;
@@ -100,7 +99,7 @@ impl Agent {
             epoch: self.epoch,
             info: Arc::clone(&self.info),
             used: self.frameworks.used.clone(),
-            registered: self.link.as_ref().is_some_and(|link| link.registration_state == RegistrationState::Accepted),
+            registered: self.is_registered(),
             conditions: self.conditions.list(),
         }
     }

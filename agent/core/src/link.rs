@@ -34,6 +34,12 @@ pub(crate) struct Link {
 }
 
 impl Agent {
+    /// Whether a master has admitted the agent on the present link.
+    #[must_use]
+    pub fn is_registered(&self) -> bool {
+        self.link.as_ref().is_some_and(|link| link.registration_state == RegistrationState::Accepted)
+    }
+
     pub(crate) fn on_link_opened(&mut self, link: LinkId) {
         if let Some(old) = self.drop_link() {
             self.close_link(old, Closed::Replaced);
@@ -128,7 +134,9 @@ impl Agent {
     }
 
     pub(crate) fn pong(&mut self) {
-        self.send_to_master(None, FromAgent::Pong { number: self.last_ping, conditions: self.conditions.list() });
+        // The shell fills in the generation.
+        let pong = FromAgent::Pong { number: self.last_ping, conditions: self.conditions.list(), generation: 0 };
+        self.send_to_master(None, pong);
     }
 
     fn is_stale_epoch(&self, epoch: Epoch) -> bool {
@@ -264,10 +272,14 @@ impl Agent {
             task_format: TASK_FORMAT,
             capabilities: self.config.capabilities,
             places: self.places.report(self.now.monotonic),
-            // The shell reads the volumes from the disk, and fills them in.
+            // The shell reads the volumes and the generation from the disk, and fills them in.
             volumes: Vec::new(),
             conditions: self.conditions.list(),
-            boot: Boot { id: self.config.boot_id.clone(), was_refused_as_copy: self.was_refused_as_copy },
+            boot: Boot {
+                id: self.config.boot_id.clone(),
+                was_refused_as_copy: self.was_refused_as_copy,
+                generation: 0,
+            },
         };
         self.send_to_master(written, FromAgent::Register(Box::new(registration)));
         for key in self.frameworks.select(|task| !task.unacknowledged.is_empty()) {

@@ -3,6 +3,7 @@
 //! ```text
 //! lock                                  held by the agent that runs
 //! origin                                tells the directory from copies of it
+//! generation                            grows while the agent has volumes, so that a master recognises an old copy
 //! agent.sock                            where executors connect (or a short link to it elsewhere)
 //! agent.raw                             beside it: the same for built-in executors, without HTTP/2
 //! secured                               there while the cluster has users, whose tasks are kept apart more strictly
@@ -114,6 +115,11 @@ impl Layout {
     #[must_use]
     pub fn origin(&self) -> PathBuf {
         self.root.join("origin")
+    }
+
+    #[must_use]
+    pub fn generation(&self) -> PathBuf {
+        self.root.join("generation")
     }
 
     /// The socket for executors, if its path is short enough for a socket.

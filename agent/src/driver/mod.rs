@@ -3,6 +3,7 @@
 //! It takes all inputs that wait, writes what the core appends in one go, and only then lets the rest leave.
 
 mod connection;
+mod generation;
 mod outbox;
 pub(crate) mod terms;
 mod unwritable;
@@ -23,6 +24,7 @@ use agent_core::{
 };
 use agent_executor::layout::Layout;
 use connection::{Connection, HOLD_MAX};
+use generation::Generation;
 use outbox::Outbox;
 use proto_types::{
     FrameworkId,
@@ -53,6 +55,7 @@ pub(crate) struct Driver {
     pub(crate) agent: Agent,
     pub(crate) journal: Result<Journal, Unwritable>,
     pub(crate) boot_id: String,
+    pub(crate) generation: Generation,
     pub(crate) clock: Clock,
     pub(crate) layout: Layout,
     pub(crate) model: Model,
@@ -204,9 +207,7 @@ impl Driver {
             match effect.body {
                 Body::Append(..) => {}
                 Body::ToMaster(link, mut message) => {
-                    if let FromAgent::Register(registration) = &mut message {
-                        volumes::add_to(registration, &self.layout).await;
-                    }
+                    self.add_state_of_disk(&mut message).await;
                     if self.link.as_ref().is_some_and(|(present, _)| *present == link) {
                         self.pending.push_back(PendingMessage { after: effect.after, message });
                     }
@@ -303,6 +304,19 @@ impl Driver {
         // Closing the removed file frees its blocks, which can be slow too.
         drop(tokio::task::spawn_blocking(move || drop(old)));
         Ok(is_new)
+    }
+
+    /// Completes a message to the master with the facts that only the disk has.
+    async fn add_state_of_disk(&mut self, message: &mut FromAgent) {
+        let generation = match message {
+            FromAgent::Register(registration) => {
+                volumes::add_to(registration, &self.layout).await;
+                &mut registration.boot.generation
+            }
+            FromAgent::Pong { generation, .. } => generation,
+            _ => return,
+        };
+        *generation = self.generation.report(self.agent.is_registered(), self.clock.now().wall);
     }
 
     /// Sends the master what is safe, in order.

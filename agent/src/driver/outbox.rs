@@ -113,7 +113,7 @@ mod tests {
         let mut outbox = Outbox::default();
         outbox.add_for_master(updates("a"));
         outbox.add_for_master(updates("b"));
-        outbox.add_for_master(FromAgent::Pong { number: 1, conditions: Vec::new() });
+        outbox.add_for_master(FromAgent::Pong { number: 1, conditions: Vec::new(), generation: 0 });
         outbox.add_for_master(updates("c"));
         let sizes = outbox.master.iter().map(|message| match message {
             FromAgent::Updates(updates) => updates.len(),

@@ -5,6 +5,7 @@ use crate::{
     clock::Clock,
     driver::{
         Driver,
+        generation::Generation,
         unwritable::{BACKOFF, Unwritable},
     },
     event::Event,
@@ -75,6 +76,7 @@ impl Terms {
             agent,
             journal,
             boot_id: self.boot_id.clone(),
+            generation: Generation::open(&self.layout),
             clock: self.clock,
             layout: self.layout.clone(),
             model: self.model.clone(),

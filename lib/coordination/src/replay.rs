@@ -224,7 +224,10 @@ mod tests {
 
     fn gone(number: u64) -> RegistryChange {
         let agent = AgentId::new(format!("agent-{number}")).unwrap();
-        RegistryChange { principal: Principal::anonymous(), fact: Fact::AgentMarkedGone { agent, since: Wall(number) } }
+        RegistryChange {
+            principal: Principal::anonymous(),
+            fact: Fact::AgentMarkedGone { agent, since: Wall(number), timed_out: false },
+        }
     }
 
     fn begun() -> Content {

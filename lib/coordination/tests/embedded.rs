@@ -29,7 +29,7 @@ fn change(fact: Fact) -> RegistryChange {
 /// A change that is different for every number.
 fn gone(number: u64) -> RegistryChange {
     let agent = AgentId::new(format!("agent-{number}")).unwrap();
-    change(Fact::AgentMarkedGone { agent, since: Wall(number) })
+    change(Fact::AgentMarkedGone { agent, since: Wall(number), timed_out: false })
 }
 
 /// A change of about so many bytes.

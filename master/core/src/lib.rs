@@ -202,7 +202,10 @@ impl Master {
         match message {
             FromAgent::Register(_) => {}
             FromAgent::Updates(updates) => self.on_updates(&id, updates),
-            FromAgent::Pong { number, conditions } => self.on_pong(&id, number, conditions),
+            FromAgent::Pong { number, conditions, generation } => {
+                self.on_pong(&id, number, conditions);
+                self.on_generation(&id, generation);
+            }
             FromAgent::UserLookedUp { name, is_known } => self.on_user_looked_up(&id, &name, is_known),
             FromAgent::Message(message) => self.on_executor_message(&id, message),
             FromAgent::ExecutorExited { framework, executor, message } => {

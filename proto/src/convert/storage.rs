@@ -24,12 +24,16 @@ readable! { v1::RegistryChange => RegistryChange: registry_change; }
 pub(crate) fn registry_change(wire: v1::RegistryChange, at: &FieldPath<'_>) -> Result<RegistryChange, Invalid> {
     let at = &at.stored();
     let principal = text::principal(&wire.principal, &at.field("principal"))?;
-    let fact = match (wire.server_changed, wire.framework_handed_over) {
-        (Some(server), _) => Fact::ServerChanged(Box::new(server_change(server, &at.field("server_changed"))?)),
-        (_, Some(framework)) => {
+    let fact = match (wire.server_changed, wire.framework_handed_over, wire.agent_generation_seen) {
+        (Some(server), _, _) => Fact::ServerChanged(Box::new(server_change(server, &at.field("server_changed"))?)),
+        (_, Some(framework), _) => {
             Fact::FrameworkHandedOver { framework: id(&framework, &at.field("framework_handed_over"))? }
         }
-        (None, None) => fact(required(wire.change, &at.field("change"))?, at)?,
+        (_, _, Some(seen)) => Fact::AgentGenerationSeen {
+            agent: agent_id(&seen.agent_id, &at.field("agent_generation_seen"))?,
+            generation: seen.generation,
+        },
+        (None, None, None) => fact(required(wire.change, &at.field("change"))?, at)?,
     };
     Ok(RegistryChange { principal, fact })
 }
@@ -82,6 +86,7 @@ fn fact(wire: Change, at: &FieldPath<'_>) -> Result<Fact, Invalid> {
         Change::AgentMarkedGone(wire) => Fact::AgentMarkedGone {
             agent: agent_id(&wire.agent_id, &at.field("agent_marked_gone"))?,
             since: Wall(wire.since_ms),
+            timed_out: wire.timed_out,
         },
         Change::AgentForgotten(wire) => {
             Fact::AgentForgotten { agent: agent_id(&wire.agent_id, &at.field("agent_forgotten"))? }
@@ -199,11 +204,18 @@ impl From<&RegistryChange> for v1::RegistryChange {
             Fact::FrameworkHandedOver { framework } => Some(framework.to_string()),
             _ => None,
         };
+        let agent_generation_seen = match &change.fact {
+            Fact::AgentGenerationSeen { agent, generation } => {
+                Some(v1::AgentGenerationSeen { agent_id: agent.to_string(), generation: *generation })
+            }
+            _ => None,
+        };
         Self {
             principal: change.principal.to_string(),
             change: Some((&change.fact).into()),
             server_changed,
             framework_handed_over,
+            agent_generation_seen,
         }
     }
 }
@@ -221,9 +233,11 @@ impl From<&Fact> for Change {
             Fact::AgentMarkedReachable { agent } => {
                 Self::AgentMarkedReachable(v1::AgentMarkedReachable { agent_id: agent.to_string() })
             }
-            Fact::AgentMarkedGone { agent, since } => {
-                Self::AgentMarkedGone(v1::AgentMarkedGone { agent_id: agent.to_string(), since_ms: since.0 })
-            }
+            Fact::AgentMarkedGone { agent, since, timed_out } => Self::AgentMarkedGone(v1::AgentMarkedGone {
+                agent_id: agent.to_string(),
+                since_ms: since.0,
+                timed_out: *timed_out,
+            }),
             Fact::ClusterAdopted { above } => Self::ClusterAdopted(v1::ClusterAdopted { above: above.0 }),
             Fact::AgentForgotten { agent } => Self::AgentForgotten(v1::AgentForgotten { agent_id: agent.to_string() }),
             Fact::AgentDeactivated { agent } => {
@@ -296,7 +310,7 @@ impl From<&Fact> for Change {
                 Self::FrameworkRemoved(v1::FrameworkRemoved { framework_id: framework.to_string() })
             }
             // A placeholder for earlier versions, which ignore it because no framework has this id.
-            Fact::ServerChanged(_) | Fact::FrameworkHandedOver { .. } => {
+            Fact::ServerChanged(_) | Fact::FrameworkHandedOver { .. } | Fact::AgentGenerationSeen { .. } => {
                 Self::FrameworkConnected(v1::FrameworkConnected { framework_id: "none".to_owned() })
             }
             Fact::AccessChanged { key, sealed } => {

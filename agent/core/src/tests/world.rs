@@ -435,7 +435,7 @@ fn master_line(message: &FromAgent) -> String {
             });
             updates.collect::<Vec<_>>().join(", ")
         }
-        FromAgent::Pong { number, conditions } => {
+        FromAgent::Pong { number, conditions, .. } => {
             conditions.iter().fold(format!("pong {number}"), |line, condition| line + " " + condition.kind.name())
         }
         FromAgent::UserLookedUp { name, is_known } => format!("{name} is known: {is_known}"),

@@ -1,6 +1,6 @@
 //! The master's record of one agent.
 
-use super::{conditions::Conditions, copies::Copies, unused, volumes::Borrowed};
+use super::{conditions::Conditions, copies::Copies, generation::Generation, unused, volumes::Borrowed};
 use crate::{
     allocator::Refusals,
     demands::guarantees::GuaranteePart,
@@ -44,6 +44,8 @@ pub(crate) struct Agent {
     pub(crate) since: Wall,
     /// The principal that marked the agent as unreachable or gone.
     pub(crate) marked_by: Principal,
+    /// Whether the agent is gone because it was unreachable for too long, and not because an operator said so.
+    pub(crate) timed_out: bool,
     /// The state that operators have asked for, such as draining.
     pub(crate) duty: AdminState,
     /// The principal that set `duty`.
@@ -59,6 +61,7 @@ pub(crate) struct Agent {
     pub(crate) capabilities: Capabilities,
     pub(crate) conditions: Conditions,
     pub(super) copies: Copies,
+    pub(crate) generation: Generation,
     /// The last log entry about the agent. Messages about the agent wait until that entry is stored.
     pub(crate) written: Option<LogIndex>,
     /// Whether the agent has registered in this term. The master knows all of the agent's tasks only if this is true.
@@ -152,6 +155,7 @@ impl Agent {
             state,
             since,
             marked_by: Principal::anonymous(),
+            timed_out: false,
             duty: AdminState::Active,
             admin_state_by: Principal::anonymous(),
             unavailability: None,
@@ -162,6 +166,7 @@ impl Agent {
             capabilities: Capabilities::default(),
             conditions: Conditions::default(),
             copies: Copies::default(),
+            generation: Generation::default(),
             written: None,
             known: false,
             tasks: BTreeSet::new(),
@@ -255,6 +260,11 @@ impl Agent {
         unused.minus(&self.offered)
     }
 
+    /// Whether the agent has persistent volumes, with or without a reservation.
+    pub(super) fn has_volumes(&self) -> bool {
+        !self.unreserved.is_empty() || self.reservations.values().any(|reserved| !reserved.info.volumes.is_empty())
+    }
+
     pub(crate) fn is_idle(&self) -> bool {
         self.active_tasks + self.lost_tasks == 0 && self.orphans.is_empty()
     }
@@ -291,7 +301,12 @@ impl Agent {
                 reserved_by: self.reservations.iter().map(|(id, reserved)| (id.clone(), reserved.by.clone())).collect(),
             },
             duty: self.duty,
-            conditions: if self.state == AgentState::Connected { self.conditions.present.clone() } else { Vec::new() },
+            conditions: match self.state {
+                AgentState::Connected => self.conditions.present.clone(),
+                AgentState::Gone => Vec::new(),
+                // The refusal of an old copy may be the reason why the agent is away.
+                _ => Vec::from_iter(self.copies.condition().cloned()),
+            },
             conditions_since: self.conditions.since,
             silent_since: self.liveness.silent_since,
             unavailability: self.unavailability,

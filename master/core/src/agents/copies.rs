@@ -1,15 +1,16 @@
-//! Refuses a second machine that registers with a copy of an agent's disk while the original machine still answers.
+//! Refuses a machine that registers with a copy of an agent's disk, if the copy's volumes are out of date, or if the
+//! original machine still answers.
 //!
-//! The master cannot tell from the registration whether it comes from a copy, or from the original machine after a
-//! reboot. Both have the agent's id and a new boot id, and in both cases the agent's old link may still seem open. So
-//! the master pings the agent on the old link, and makes the registering machine (the newcomer) retry. If the ping gets
-//! an answer, the newcomer is a copy. If the old link times out, the master admits the newcomer.
+//! A copy without old volumes looks just like the original machine after a reboot, whose old link may still seem open.
+//! So the master pings the agent on the old link. The newly registering machine (the newcomer) must retry until the
+//! original answers that ping, or until the old link times out.
 
 use crate::{Body, LinkId, Master};
 use proto_types::{
     AgentCondition, AgentId, ConditionKind,
     link::{RefusedReason, Registration, ToAgent},
     time::Monotonic,
+    wording::span,
 };
 use std::{collections::BTreeMap, time::Duration};
 
@@ -48,10 +49,15 @@ impl Copies {
 }
 
 impl Master {
-    /// Closes the link if the registration may come from a machine with a copy of a connected agent's disk. Returns
-    /// whether it closed the link.
+    /// Closes the link if the registration may come from a machine with a copy of an agent's disk. Returns whether it
+    /// closed the link.
     pub(super) fn refuse_copy(&mut self, link: LinkId, registration: &Registration) -> bool {
         let Some(id) = &registration.id else { return false };
+        if let Some(age) = self.age_of_old_copy(id, registration) {
+            self.report_old_copy(id, link, registration, age);
+            self.out.push(None, Body::CloseLink(link));
+            return true;
+        }
         let boot = &registration.boot;
         let Some(agent) = self.agents.change_unseen(id) else { return false };
         let copies = &mut agent.copies;
@@ -83,15 +89,37 @@ impl Master {
             "A machine with the name {hostname} and the boot id {boot} has a copy of its work directory. It is refused while \
              this agent answers. To use it as another agent, {REMEDY}."
         );
-        if let Some(agent) = self.agents.change_unseen(id) {
-            agent.copies.refused =
-                Some((self.now.monotonic, AgentCondition::new(ConditionKind::HasCopy, "", &message)));
-        }
-        self.review_conditions(id);
-        let message = format!(
+        let refusal = format!(
             "agent {id} has run on another machine at the same time. If that machine is gone for good, restart this agent to \
              take its place. To use this machine as another agent, {REMEDY}"
         );
+        self.send_refusal_of_copy(id, link, &message, refusal);
+    }
+
+    fn report_old_copy(&mut self, id: &AgentId, link: LinkId, registration: &Registration, age: Duration) {
+        const REMEDY: &str = "If the original work directory still exists, use that one. To continue with the old data \
+             instead, remove the file `generation` from the copy's work directory, and restart its agent. To use a clone \
+             as another agent, stop its agent, remove its work directory, and set it up again";
+        let hostname = &registration.info.hostname;
+        let message = format!(
+            "A machine with the name {hostname} was refused, because it has an old copy of the agent's work directory, \
+             as a clone or a restored snapshot does. Its persistent volumes are out of date. {REMEDY}."
+        );
+        let refusal = format!(
+            "this work directory is an old copy, as in a clone or a restored snapshot. Agent {id} has run for {} since \
+             the copy was made, so the persistent volumes here are out of date. {REMEDY}",
+            span(age)
+        );
+        self.send_refusal_of_copy(id, link, &message, refusal);
+    }
+
+    /// Shows `condition` to operators, and sends `message` to the copy.
+    fn send_refusal_of_copy(&mut self, id: &AgentId, link: LinkId, condition: &str, message: String) {
+        if let Some(agent) = self.agents.change_unseen(id) {
+            agent.copies.refused =
+                Some((self.now.monotonic, AgentCondition::new(ConditionKind::HasCopy, "", condition)));
+        }
+        self.review_conditions(id);
         self.out.send_agent(None, link, ToAgent::Refused { reason: RefusedReason::Copy, message });
     }
 

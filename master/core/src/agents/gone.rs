@@ -50,7 +50,7 @@ impl Master {
         let lost = |task| {
             TaskStatus::new(task, TaskState::Gone, Source::Master, wall).because(Reason::AgentRemoved, message.clone())
         };
-        self.end_agent(id, &Principal::anonymous(), &message, lost);
+        self.end_agent(id, &Principal::anonymous(), true, &message, lost);
     }
 
     /// Marks the agent as gone at an operator's request, and reports the agent's tasks as gone. If the agent is still
@@ -66,13 +66,14 @@ impl Master {
             TaskStatus::new(task, TaskState::GoneByOperator, Source::Master, wall)
                 .because(Reason::AgentRemovedByOperator, message.clone())
         };
-        self.end_agent(id, principal, &message, lost)
+        self.end_agent(id, principal, false, &message, lost)
     }
 
     fn end_agent(
         &mut self,
         id: &AgentId,
         principal: &Principal,
+        timed_out: bool,
         message: &str,
         lost: impl Fn(TaskId) -> TaskStatus,
     ) -> Option<LogIndex> {
@@ -80,14 +81,14 @@ impl Master {
         let was = CountedAs::of(agent);
         let link = agent.link;
         let wall = self.now.wall;
-        let written = self.out.append(principal, Fact::AgentMarkedGone { agent: id.clone(), since: wall });
+        let written = self.out.append(principal, Fact::AgentMarkedGone { agent: id.clone(), since: wall, timed_out });
         self.last_removal = Some(written);
         if let Some(link) = link {
             let refused = ToAgent::Refused { reason: RefusedReason::Gone, message: message.to_owned() };
             self.out.send_agent(Some(written), link, refused);
             self.out.push(Some(written), Body::CloseLink(link));
         }
-        self.agents.set_gone(id, wall, principal);
+        self.agents.set_gone(id, wall, principal, timed_out);
         if let Some(agent) = self.agents.change(id) {
             agent.written = Some(written);
             agent.kills.clear();

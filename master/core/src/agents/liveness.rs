@@ -213,6 +213,7 @@ impl Master {
     }
 
     fn mark_unreachable(&mut self, id: &AgentId) {
+        self.store_generation(id);
         self.last_marked_unreachable = Some(self.now.monotonic);
         if let Some(missing_agents) = &mut self.missing_agents {
             missing_agents.agents = missing_agents.agents.saturating_sub(1);

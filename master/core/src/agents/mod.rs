@@ -5,6 +5,7 @@ mod conditions;
 mod copies;
 pub(crate) mod drain;
 mod free_resources;
+pub(crate) mod generation;
 pub(crate) mod gone;
 pub(crate) mod liveness;
 pub(crate) mod maintenance;
@@ -165,9 +166,10 @@ impl Agents {
     }
 
     /// Marks the agent as gone. This also ends the agent's reservations, drain and maintenance.
-    pub(crate) fn set_gone(&mut self, id: &AgentId, since: Wall, by: &Principal) {
+    pub(crate) fn set_gone(&mut self, id: &AgentId, since: Wall, by: &Principal, timed_out: bool) {
         let Some(agent) = self.change(id) else { return };
         agent.state = AgentState::Gone;
+        agent.timed_out = timed_out;
         agent.since = since;
         agent.marked_by = by.clone();
         agent.lose_volumes();

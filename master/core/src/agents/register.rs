@@ -48,6 +48,7 @@ impl Master {
             self.count_return();
         }
         self.bind_link(&id, link);
+        self.admit_generation(&id, registration.boot.generation);
         if let Some(agent) = self.agents.change(&id) {
             agent.task_format = registration.task_format;
             agent.capabilities = registration.capabilities;
@@ -237,6 +238,7 @@ impl Master {
     pub(crate) fn on_link_closed(&mut self, link: LinkId) {
         // The link has no agent if its registration was refused, or if the master has closed the link itself.
         let Some(id) = self.agents.unbind(link) else { return };
+        self.store_generation(&id);
         // Pings that were unanswered before the link broke count towards the timeout.
         let unanswered = self.agents.get(&id).map_or(0, |agent| agent.liveness.unanswered);
         let window = self.config.ping_interval * self.config.ping_misses.saturating_sub(unanswered);

@@ -3,7 +3,7 @@
 use super::adoption::Adoption;
 use crate::{
     Config, Master,
-    agents::{Agent, Agents, Reserved},
+    agents::{Agent, Agents, Reserved, generation::Generation},
     allocator::{Allocator, RoundReport},
     demands::Planner,
     effect::{AgentState, output::Output},
@@ -108,8 +108,13 @@ impl Master {
                     agent.since = self.now.wall;
                 }
             }
-            Fact::AgentMarkedGone { agent: id, since } => {
-                self.agents.set_gone(&id, since, &change.principal);
+            Fact::AgentGenerationSeen { agent: id, generation } => {
+                if let Some(agent) = self.agents.change(&id) {
+                    agent.generation = Generation::recovered(generation);
+                }
+            }
+            Fact::AgentMarkedGone { agent: id, since, timed_out } => {
+                self.agents.set_gone(&id, since, &change.principal, timed_out);
             }
             Fact::AgentForgotten { agent: id } => {
                 self.agents.remove(&id);
@@ -274,6 +279,9 @@ impl Master {
         }
         for (id, agent) in self.agents.iter() {
             push(&agent.principal, Fact::AgentAdmitted { agent: id.clone(), info: Arc::clone(&agent.info) });
+            if let Some(fact) = agent.generation.fact(id) {
+                push(&Principal::anonymous(), fact);
+            }
             let since = agent.since;
             match agent.state {
                 AgentState::Unreachable => {
@@ -283,7 +291,10 @@ impl Master {
                     for lost in agent.lost_reservations() {
                         push(&lost.by, lost.fact(id));
                     }
-                    push(&agent.marked_by, Fact::AgentMarkedGone { agent: id.clone(), since });
+                    push(
+                        &agent.marked_by,
+                        Fact::AgentMarkedGone { agent: id.clone(), since, timed_out: agent.timed_out },
+                    );
                 }
                 AgentState::Connected | AgentState::Disconnected | AgentState::Recovered => {}
             }

@@ -50,6 +50,7 @@ impl Master {
                 AgentState::Connected | AgentState::Disconnected => TaskState::Gone,
                 AgentState::Unreachable if agent.known => TaskState::Gone,
                 AgentState::Unreachable => TaskState::Unreachable,
+                AgentState::Gone if agent.timed_out => TaskState::Gone,
                 AgentState::Gone => TaskState::GoneByOperator,
             },
             None if self.expects_lost_agents() || self.agents.may_hold_unknown_tasks() => {
@@ -68,10 +69,11 @@ impl Master {
     }
 
     fn synthetic_status(&self, task: &TaskId, state: TaskState, agent: Option<&AgentId>) -> TaskStatus {
+        let is_gone = agent.and_then(|id| self.agents.get(id)).is_some_and(|agent| agent.state == AgentState::Gone);
         let message = match state {
+            _ if is_gone => "its agent is gone",
             TaskState::Gone => "its agent does not have the task",
             TaskState::Unreachable => "its agent does not answer",
-            TaskState::GoneByOperator => "its agent is gone",
             _ => "there is no such task",
         };
         let mut status = TaskStatus::new(task.clone(), state, Source::Master, self.now.wall)

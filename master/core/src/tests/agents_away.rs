@@ -50,7 +50,7 @@ fn late_answers_keep_an_agent_but_repeated_ones_do_not() {
     {
         for number in numbers {
             world.advance(Duration::from_secs(5));
-            world.say(&agent, FromAgent::Pong { number, conditions: Vec::new() });
+            world.say(&agent, FromAgent::Pong { number, conditions: Vec::new(), generation: 0 });
         }
         assert_eq!(agent_state(&world, &agent.id), expected);
     }

@@ -7,7 +7,7 @@ use proto_types::{
 use std::{sync::Arc, time::Duration};
 
 fn report(world: &mut World, agent: &AgentHandle, conditions: &[AgentCondition]) {
-    world.say(agent, FromAgent::Pong { number: 0, conditions: conditions.to_vec() });
+    world.say(agent, FromAgent::Pong { number: 0, conditions: conditions.to_vec(), generation: 0 });
     world.allocate();
 }
 

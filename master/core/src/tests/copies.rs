@@ -1,9 +1,12 @@
-use super::harness::{AgentHandle, World};
+use super::{
+    harness::{AgentHandle, World},
+    reserving::{reservation, reserve},
+};
 use crate::Input;
 use proto_types::{
     ConditionKind,
     condition::has,
-    link::{Boot, RefusedReason, ToAgent},
+    link::{Boot, FromAgent, RefusedReason, ToAgent},
 };
 use std::time::Duration;
 
@@ -61,6 +64,76 @@ fn a_known_copy_does_not_take_the_place_of_an_absent_original() {
     assert_eq!(arrive(&mut world, &original), "refused");
     world.advance(Duration::from_secs(600));
     assert_eq!(arrive(&mut world, &original), "refused");
-    world.boot = Boot { id: "original".to_owned(), was_refused_as_copy: false };
+    world.boot = Boot { id: "original".to_owned(), ..Boot::default() };
     assert_eq!(arrive(&mut world, &original), "admitted");
+}
+
+/// Returns an agent with a volume, which has reported the generations 10 and 20.
+fn with_database() -> (World, AgentHandle) {
+    let mut world = World::new();
+    let original = world.agent("cpus:1;disk:100");
+    reserve(&mut world, &original, reservation("r", "db", "cpus:1", &[("v", 10)])).unwrap();
+    report(&mut world, &original, 10);
+    report(&mut world, &original, 20);
+    (world, original)
+}
+
+fn report(world: &mut World, agent: &AgentHandle, generation: u64) {
+    world.say(agent, FromAgent::Pong { number: 0, conditions: Vec::new(), generation });
+}
+
+fn arrive_with(world: &mut World, original: &AgentHandle, generation: u64) -> &'static str {
+    world.boot.generation = generation;
+    arrive(world, original)
+}
+
+#[test]
+fn an_old_work_directory_does_not_take_the_place_of_an_absent_original() {
+    let (mut world, original) = with_database();
+    world.give(Input::AgentLinkClosed { link: original.link });
+    assert_eq!(arrive_with(&mut world, &original, 19), "refused");
+    assert!(has(&world.master.agents.get(&original.id).unwrap().view().conditions, ConditionKind::HasCopy));
+    world.fail_over();
+    world.registry = world.master.snapshot();
+    world.fail_over();
+    assert_eq!(arrive_with(&mut world, &original, 19), "refused");
+    assert_eq!(arrive_with(&mut world, &original, 20), "admitted");
+}
+
+#[test]
+fn the_generation_is_stored_when_the_agent_falls_silent_and_from_time_to_time() {
+    let (mut world, original) = with_database();
+    world.advance(Duration::from_secs(40));
+    world.fail_over();
+    assert_eq!(arrive_with(&mut world, &original, 19), "refused");
+
+    let (mut world, original) = with_database();
+    let entries = world.registry.len();
+    report(&mut world, &original, 30);
+    assert_eq!(world.registry.len(), entries, "a pong alone writes nothing");
+    world.advance_alive(Duration::from_secs(600), &[&original]);
+    world.fail_over();
+    assert_eq!(arrive_with(&mut world, &original, 29), "refused");
+}
+
+#[test]
+fn a_directory_that_is_newer_than_the_registry_or_has_no_volumes_is_admitted() {
+    let (mut world, original) = with_database();
+    world.fail_over();
+    assert_eq!(arrive_with(&mut world, &original, 50), "admitted");
+
+    let mut world = World::new();
+    let original = world.agent("cpus:1");
+    report(&mut world, &original, 20);
+    world.give(Input::AgentLinkClosed { link: original.link });
+    assert_eq!(arrive_with(&mut world, &original, 10), "admitted");
+}
+
+#[test]
+fn a_directory_without_a_generation_is_accepted_as_it_is() {
+    let (mut world, original) = with_database();
+    world.give(Input::AgentLinkClosed { link: original.link });
+    assert_eq!(arrive_with(&mut world, &original, 0), "admitted");
+    world.fail_over();
+    assert_eq!(arrive_with(&mut world, &original, 5), "admitted", "its clock may be behind");
 }

@@ -211,7 +211,7 @@ impl World {
                 let pings = self.to_agents.entry(agent.link).or_default().iter();
                 let last = pings.rev().find_map(|m| if let ToAgent::Ping(n) = m { Some(*n) } else { None });
                 if let Some(number) = last {
-                    self.say(agent, FromAgent::Pong { number, conditions: Vec::new() });
+                    self.say(agent, FromAgent::Pong { number, conditions: Vec::new(), generation: 0 });
                 }
             }
         }

@@ -486,6 +486,12 @@ fn an_agent_that_stays_away_for_too_long_is_gone_across_a_failover() {
     assert_eq!(status.state, TaskState::Unknown);
     let back = try_register(&mut world, &agent.id);
     assert!(is_refused_as_gone(&world, &back));
+    world.fail_over();
+    world.registry = world.master.snapshot();
+    world.fail_over();
+    let scheduler = again(&mut world, &scheduler);
+    let Answer::Status(status) = world.reconcile(&scheduler, "t", Some(&agent.id)) else { panic!("its agent is gone") };
+    assert_eq!(status.state, TaskState::Gone, "no operator has acted");
 }
 
 #[test]

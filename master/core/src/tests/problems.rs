@@ -127,6 +127,7 @@ fn a_command_names_an_agent_by_id_if_its_hostname_is_ambiguous() {
         FromAgent::Pong {
             number: 0,
             conditions: vec![proto_types::AgentCondition::new(proto_types::ConditionKind::DiskFull, "", "")],
+            generation: 0,
         },
     );
     let full = monitored.only();
@@ -136,7 +137,7 @@ fn a_command_names_an_agent_by_id_if_its_hostname_is_ambiguous() {
     monitored.skip(5);
     let later = monitored.only();
     assert_eq!((later.since, later.remedy.contains(agent.id.as_str())), (full.since, true));
-    monitored.world.say(&agent, FromAgent::Pong { number: 0, conditions: Vec::new() });
+    monitored.world.say(&agent, FromAgent::Pong { number: 0, conditions: Vec::new(), generation: 0 });
     assert_eq!(monitored.problems(), []);
 }
 

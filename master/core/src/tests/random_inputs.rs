@@ -12,7 +12,7 @@ use proto_types::{
     agent::Unavailability,
     constraints::{Constraint, OfferConstraints, Predicate, Selector},
     demand::{Demand, SetDemands},
-    link::{AgentTask, FromAgent},
+    link::{AgentTask, FromAgent, ToAgent},
     scheduling::{Accept, Acceptance, Call, Wants},
     time::Wall,
 };
@@ -190,12 +190,7 @@ impl Actors {
                 let agent = self.world.agent(&format!("cpus:{cpus};mem:4096;disk:100;cpus(b):1{gpus}"));
                 self.agents.push((agent, true));
             }
-            Step::LoseLink(index) => {
-                let Some(index) = pick(&self.agents, index) else { return };
-                let link = self.agents[index].0.link;
-                self.agents[index].1 = false;
-                self.world.give(Input::AgentLinkClosed { link });
-            }
+            Step::LoseLink(index) => self.lose_link(index),
             Step::ReturnAgent(index, cpus) => self.return_agent(index, cpus),
             Step::AddFramework(role) => {
                 self.world.subscriber = principal(SUBSCRIBERS[self.schedulers.len() % SUBSCRIBERS.len()]);
@@ -393,6 +388,25 @@ impl Actors {
         let Some(index) = pick(&self.schedulers, index) else { return };
         let scheduler = self.schedulers[index].clone();
         let _ = self.world.call(&scheduler, call);
+    }
+
+    /// The agent reports a new generation and loses its link. If it has volumes, an old copy then tries to replace it.
+    fn lose_link(&mut self, index: usize) {
+        let Some(index) = pick(&self.agents, index) else { return };
+        let handle = self.agents[index].0.clone();
+        self.agents[index].1 = false;
+        let has_old_volumes = self.world.master.agents.get(&handle.id).is_some_and(|agent| {
+            agent.link == Some(handle.link) && agent.reservations.values().any(|one| !one.info.volumes.is_empty())
+        });
+        let generation = self.world.boot.generation + 2;
+        self.world.say(&handle, FromAgent::Pong { number: 0, conditions: Vec::new(), generation });
+        self.world.give(Input::AgentLinkClosed { link: handle.link });
+        if has_old_volumes {
+            self.world.boot.generation = generation - 1;
+            let link = self.world.send_registration(Some(&handle.id), "cpus:1", Vec::new(), Vec::new());
+            assert!(matches!(self.world.to_agents[&link][..], [ToAgent::Refused { .. }]), "an old copy is admitted");
+        }
+        self.world.boot.generation = generation;
     }
 
     fn return_agent(&mut self, index: usize, cpus: u8) {

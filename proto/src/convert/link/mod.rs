@@ -67,7 +67,9 @@ fn from_agent_message(wire: v1::AgentMessage, at: &FieldPath<'_>) -> Result<From
         WireFromAgent::Updates(wire) => {
             FromAgent::Updates(list(wire.updates, &at.field("updates").field("updates"), update)?)
         }
-        WireFromAgent::Pong(wire) => FromAgent::Pong { number: wire.number, conditions: condition::of_pong(&wire) },
+        WireFromAgent::Pong(wire) => {
+            FromAgent::Pong { number: wire.number, conditions: condition::of_pong(&wire), generation: wire.generation }
+        }
         WireFromAgent::UserLookedUp(v1::UserLookup { name, is_known }) => FromAgent::UserLookedUp { name, is_known },
         WireFromAgent::ExecutorMessage(wire) => {
             FromAgent::Message(executor_message(wire, &at.field("executor_message"))?)
@@ -120,7 +122,11 @@ fn registration(wire: v1::Register, at: &FieldPath<'_>) -> Result<Registration, 
         places: list(wire.places, &at.field("places"), kept_place)?,
         volumes: list(wire.volumes, &at.field("volumes"), volume_info)?,
         conditions: conditions_from_wire(&wire.conditions),
-        boot: Boot { id: shortened(wire.boot_id, BOOT_ID_BYTES_MAX), was_refused_as_copy: wire.was_refused_as_copy },
+        boot: Boot {
+            id: shortened(wire.boot_id, BOOT_ID_BYTES_MAX),
+            was_refused_as_copy: wire.was_refused_as_copy,
+            generation: wire.generation,
+        },
     })
 }
 

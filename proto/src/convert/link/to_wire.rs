@@ -28,10 +28,11 @@ impl From<FromAgent> for v1::AgentMessage {
                 };
                 WireFromAgent::Updates(v1::AgentUpdates { updates: updates.into_iter().map(update).collect() })
             }
-            FromAgent::Pong { number, conditions } => WireFromAgent::Pong(v1::Pong {
+            FromAgent::Pong { number, conditions, generation } => WireFromAgent::Pong(v1::Pong {
                 number,
                 disk_full: proto_types::condition::has(&conditions, ConditionKind::DiskFull),
                 conditions: conditions_to_wire(&conditions),
+                generation,
             }),
             FromAgent::UserLookedUp { name, is_known } => {
                 WireFromAgent::UserLookedUp(v1::UserLookup { name, is_known })
@@ -72,6 +73,7 @@ impl From<Registration> for v1::Register {
             conditions: conditions_to_wire(&registration.conditions),
             boot_id: registration.boot.id,
             was_refused_as_copy: registration.boot.was_refused_as_copy,
+            generation: registration.boot.generation,
         }
     }
 }

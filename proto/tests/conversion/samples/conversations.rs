@@ -294,7 +294,7 @@ fn registration() -> impl Strategy<Value = Registration> {
     });
     let info = agent_info(resources());
     let held = (vec(held_task(), 0..3), vec(executor, 0..2), vec(kept_place(), 0..2), vec(volume_info(), 0..2));
-    let machine = (conditions(), "[a-f-]{0,36}", any::<bool>()).boxed();
+    let machine = (conditions(), "[a-f-]{0,36}", any::<bool>(), any::<u64>()).boxed();
     (option::of(id()), option::of(id()), info, any::<u64>(), held, any::<u32>(), machine).prop_map(
         |(
             id,
@@ -303,10 +303,10 @@ fn registration() -> impl Strategy<Value = Registration> {
             epoch,
             (tasks, executors, places, volumes),
             task_format,
-            (conditions, boot, was_refused_as_copy),
+            (conditions, boot, was_refused_as_copy, generation),
         )| Registration {
             conditions,
-            boot: proto_types::link::Boot { id: boot, was_refused_as_copy },
+            boot: proto_types::link::Boot { id: boot, was_refused_as_copy, generation },
             id,
             cluster,
             info,
@@ -394,7 +394,11 @@ pub(crate) fn from_agent() -> impl Strategy<Value = FromAgent> {
         // Together they would not fit on the stack of a test.
         registration().prop_map(|registration| FromAgent::Register(Box::new(registration))).boxed(),
         vec((id(), task_status()), 0..3).prop_map(FromAgent::Updates),
-        (any::<u64>(), conditions()).prop_map(|(number, conditions)| FromAgent::Pong { number, conditions }),
+        (any::<u64>(), conditions(), any::<u64>()).prop_map(|(number, conditions, generation)| FromAgent::Pong {
+            number,
+            conditions,
+            generation
+        }),
         (word(), any::<bool>()).prop_map(|(name, is_known)| FromAgent::UserLookedUp { name, is_known }),
         executor_message().prop_map(FromAgent::Message),
         vec(id(), 0..3).prop_map(FromAgent::VolumesWiped),
@@ -569,7 +573,12 @@ pub(crate) fn registry_change() -> impl Strategy<Value = RegistryChange> {
         (id(), agent_info(resources())).prop_map(|(agent, info)| Fact::AgentAdmitted { agent, info: Arc::new(info) }),
         (id(), wall()).prop_map(|(agent, since)| Fact::AgentMarkedUnreachable { agent, since }),
         id().prop_map(|agent| Fact::AgentMarkedReachable { agent }),
-        (id(), wall()).prop_map(|(agent, since)| Fact::AgentMarkedGone { agent, since }),
+        (id(), wall(), any::<bool>()).prop_map(|(agent, since, timed_out)| Fact::AgentMarkedGone {
+            agent,
+            since,
+            timed_out
+        }),
+        (id(), any::<u64>()).prop_map(|(agent, generation)| Fact::AgentGenerationSeen { agent, generation }),
         any::<u64>().prop_map(|above| Fact::ClusterAdopted { above: Epoch(above) }),
         id().prop_map(|agent| Fact::AgentForgotten { agent }),
         id().prop_map(|agent| Fact::AgentDeactivated { agent }),

@@ -60,6 +60,15 @@ pub enum Fact {
         agent: AgentId,
         /// When the agent was marked as GONE.
         since: Wall,
+        /// Whether the agent was unreachable for too long. Otherwise, an operator has marked it.
+        timed_out: bool,
+    },
+    /// An agent with persistent volumes has reported the generation of its work directory.
+    AgentGenerationSeen {
+        /// The agent's id.
+        agent: AgentId,
+        /// See [`crate::link::Boot::generation`].
+        generation: u64,
     },
     /// The master removed its record of an agent that was marked as GONE. Even so, no agent can register with this id
     /// again.

@@ -35,6 +35,8 @@ pub enum FromAgent {
         number: u64,
         /// All current conditions of the agent's machine.
         conditions: Vec<AgentCondition>,
+        /// See [`Boot::generation`].
+        generation: u64,
     },
     /// The answer to [`ToAgent::LookUpUser`].
     UserLookedUp {
@@ -155,6 +157,9 @@ pub struct Boot {
     ///
     /// The agent reports this itself, because a newly elected master would not know of that refusal.
     pub was_refused_as_copy: bool,
+    /// The generation of the agent's work directory, or 0 if it is unknown. The number only grows, and is on the disk
+    /// before the agent reports it. So only an old copy of the directory can report a lower number than the agent did.
+    pub generation: u64,
 }
 
 /// The resources of an ended task. The master holds them back, so that a replacement task can use them. A framework
@@ -300,7 +305,8 @@ pub enum RefusedReason {
     Invalid,
     /// The master is no longer the leader.
     NotLeader,
-    /// Another machine is registered with the same agent id, and that machine still answers the master.
+    /// Another machine is registered with the same agent id, and that machine still answers the master. Or the agent's
+    /// work directory is an old copy.
     Copy,
 }
 

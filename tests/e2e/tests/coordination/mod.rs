@@ -30,7 +30,10 @@ fn candidate(address: &str) -> Candidate {
 
 fn change(number: u64) -> RegistryChange {
     let agent = AgentId::new(format!("agent-{number}")).expect("an id");
-    RegistryChange { principal: Principal::anonymous(), fact: Fact::AgentMarkedGone { agent, since: Wall(number) } }
+    RegistryChange {
+        principal: Principal::anonymous(),
+        fact: Fact::AgentMarkedGone { agent, since: Wall(number), timed_out: false },
+    }
 }
 
 async fn begin(store: &ZooKeeper, name: &str) -> Result<Term> {

@@ -1,7 +1,12 @@
 //! Apps and pods whose data outlives their instances.
 
 use anyhow::Result;
-use e2e::{cluster::Plan, external::image, roles::marathon::Marathon, wait::until};
+use e2e::{
+    cluster::{Plan, manual::says, running::Running as _},
+    external::image,
+    roles::marathon::Marathon,
+    wait::until,
+};
 use serde_json::json;
 use std::fs;
 
@@ -56,6 +61,35 @@ async fn an_app_finds_its_data_again_until_the_volume_is_removed() -> Result<()>
     assert_eq!((&kept["state"], &kept["app"], &kept["sizeMib"]), (&json!("kept"), &json!("/db"), &json!(100)));
     marathon.api.delete(&format!("/v2/volumes/{}", kept["name"].as_str().unwrap_or_default())).await?;
     until("its data is removed", || async { (volumes() == 0).then_some(()) }).await
+}
+
+/// The file `generation` is all that tells the master the age of a work directory.
+#[harness::test]
+async fn an_agent_with_old_volumes_is_refused_until_the_operator_accepts_them() -> Result<()> {
+    let mut cluster = Plan::agents(1, "cpus:2;mem:512;disk:1000").start().await?;
+    let home = cluster.directory.path().to_owned();
+    let marathon = Marathon::start("marathon", &home, cluster.binary(), &cluster.address, &[]).await?;
+    let volume = json!({"containerPath": "data", "mode": "RW", "persistent": {"size": 100}});
+    let container = json!({"type": "MESOS", "volumes": [volume]});
+    let app = json!({"id": "/db", "cpus": 0.5, "mem": 32, "cmd": "exec sleep 1000", "container": container});
+    marathon.api.post("/v2/apps", &app).await?;
+    marathon.api.settles().await?;
+    let file = cluster.agent_directory(0).join("generation");
+    let snapshot = fs::read(&file)?;
+    // The agent reports each generation before it writes the next one.
+    for _ in 0..3 {
+        let before = fs::read(&file)?;
+        until("the generation grows", async || (fs::read(&file).ok()? != before).then_some(())).await?;
+    }
+    cluster.kill_agent(0).await?;
+    fs::write(&file, snapshot)?;
+    cluster.agents[0] = cluster.start_agent(0)?;
+    says(&cluster.agents[0], "remove the file `generation`").await?;
+
+    fs::remove_file(&file)?;
+    cluster.restart_agent(0).await?;
+    cluster.connected().await?;
+    Ok(())
 }
 
 /// Marathon's way to have a volume at a path of its own in a container: it is mounted from the sandbox once more.

@@ -86,6 +86,7 @@ impl Facts {
             Fact::AgentVolumesDiscarded { .. }
             | Fact::AgentVolumesWiped { .. }
             | Fact::AgentMarkedReachable { .. }
+            | Fact::AgentGenerationSeen { .. }
             | Fact::ClusterAdopted { .. }
             | Fact::AgentForgotten { .. }
             | Fact::AgentDrained { .. }

@@ -82,7 +82,7 @@ impl Checker {
                 wrong.push((Invariant::NoRunningTaskIsUnknown, format!("{key} is said to be unknown and runs")));
             }
         }
-        if state == TaskState::Gone && record.end_made.is_some() {
+        if state == TaskState::Gone && record.end_made.is_some() && !given_up {
             wrong.push((Invariant::TheEndThatWasMadeIsTold, format!("{key} is said to be gone, and its end was made")));
         }
         let lies = match state {

@@ -131,7 +131,7 @@ pub fn from_agent(message: &FromAgent) -> impl Display {
         FromAgent::Updates(updates) => {
             write!(f, "updates {}", list(updates, |(framework, update), f| write!(f, "{framework}/{}", status(update))))
         }
-        FromAgent::Pong { number, conditions } => {
+        FromAgent::Pong { number, conditions, .. } => {
             write!(f, "pong {number}")?;
             conditions.iter().try_for_each(|condition| write!(f, " {}", condition.kind.name()))
         }
@@ -319,6 +319,7 @@ pub fn fact(fact: &Fact) -> impl Display {
         Fact::AgentAdmitted { agent, info } => write!(f, "agent {agent} ({}) admitted", info.hostname),
         Fact::AgentMarkedUnreachable { agent, .. } => write!(f, "agent {agent} unreachable"),
         Fact::AgentMarkedReachable { agent } => write!(f, "agent {agent} reachable"),
+        Fact::AgentGenerationSeen { agent, generation } => write!(f, "agent {agent} has generation {generation}"),
         Fact::AgentMarkedGone { agent, .. } => write!(f, "agent {agent} gone"),
         Fact::ClusterAdopted { above } => write!(f, "cluster adopted, above epoch {above}"),
         Fact::AgentForgotten { agent } => write!(f, "agent {agent} forgotten"),

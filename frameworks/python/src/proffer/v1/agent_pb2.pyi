@@ -355,14 +355,16 @@ class Ping(_message.Message):
     def __init__(self, number: _Optional[int] = ...) -> None: ...
 
 class Pong(_message.Message):
-    __slots__ = ["conditions", "disk_full", "number"]
+    __slots__ = ["conditions", "disk_full", "generation", "number"]
     CONDITIONS_FIELD_NUMBER: _ClassVar[int]
     DISK_FULL_FIELD_NUMBER: _ClassVar[int]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     conditions: _containers.RepeatedCompositeFieldContainer[_types_pb2.AgentCondition]
     disk_full: bool
+    generation: int
     number: int
-    def __init__(self, number: _Optional[int] = ..., disk_full: bool = ..., conditions: _Optional[_Iterable[_Union[_types_pb2.AgentCondition, _Mapping]]] = ...) -> None: ...
+    def __init__(self, number: _Optional[int] = ..., disk_full: bool = ..., conditions: _Optional[_Iterable[_Union[_types_pb2.AgentCondition, _Mapping]]] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class Refused(_message.Message):
     __slots__ = ["message", "reason"]
@@ -373,7 +375,7 @@ class Refused(_message.Message):
     def __init__(self, reason: _Optional[_Union[RefusedReason, str]] = ..., message: _Optional[str] = ...) -> None: ...
 
 class Register(_message.Message):
-    __slots__ = ["agent", "agent_id", "boot_id", "capabilities", "cluster_id", "conditions", "epoch", "executors", "places", "task_format", "tasks", "version", "volumes", "was_refused_as_copy"]
+    __slots__ = ["agent", "agent_id", "boot_id", "capabilities", "cluster_id", "conditions", "epoch", "executors", "generation", "places", "task_format", "tasks", "version", "volumes", "was_refused_as_copy"]
     AGENT_FIELD_NUMBER: _ClassVar[int]
     AGENT_ID_FIELD_NUMBER: _ClassVar[int]
     BOOT_ID_FIELD_NUMBER: _ClassVar[int]
@@ -382,6 +384,7 @@ class Register(_message.Message):
     CONDITIONS_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     EXECUTORS_FIELD_NUMBER: _ClassVar[int]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
     PLACES_FIELD_NUMBER: _ClassVar[int]
     TASKS_FIELD_NUMBER: _ClassVar[int]
     TASK_FORMAT_FIELD_NUMBER: _ClassVar[int]
@@ -396,13 +399,14 @@ class Register(_message.Message):
     conditions: _containers.RepeatedCompositeFieldContainer[_types_pb2.AgentCondition]
     epoch: int
     executors: _containers.RepeatedCompositeFieldContainer[AgentExecutor]
+    generation: int
     places: _containers.RepeatedCompositeFieldContainer[KeptPlace]
     task_format: int
     tasks: _containers.RepeatedCompositeFieldContainer[AgentTask]
     version: str
     volumes: _containers.RepeatedCompositeFieldContainer[VolumeInfo]
     was_refused_as_copy: bool
-    def __init__(self, agent_id: _Optional[str] = ..., cluster_id: _Optional[str] = ..., agent: _Optional[_Union[_types_pb2.AgentInfo, _Mapping]] = ..., epoch: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[AgentTask, _Mapping]]] = ..., executors: _Optional[_Iterable[_Union[AgentExecutor, _Mapping]]] = ..., version: _Optional[str] = ..., task_format: _Optional[int] = ..., capabilities: _Optional[_Iterable[_Union[_types_pb2.Capability, str]]] = ..., places: _Optional[_Iterable[_Union[KeptPlace, _Mapping]]] = ..., volumes: _Optional[_Iterable[_Union[VolumeInfo, _Mapping]]] = ..., conditions: _Optional[_Iterable[_Union[_types_pb2.AgentCondition, _Mapping]]] = ..., boot_id: _Optional[str] = ..., was_refused_as_copy: bool = ...) -> None: ...
+    def __init__(self, agent_id: _Optional[str] = ..., cluster_id: _Optional[str] = ..., agent: _Optional[_Union[_types_pb2.AgentInfo, _Mapping]] = ..., epoch: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[AgentTask, _Mapping]]] = ..., executors: _Optional[_Iterable[_Union[AgentExecutor, _Mapping]]] = ..., version: _Optional[str] = ..., task_format: _Optional[int] = ..., capabilities: _Optional[_Iterable[_Union[_types_pb2.Capability, str]]] = ..., places: _Optional[_Iterable[_Union[KeptPlace, _Mapping]]] = ..., volumes: _Optional[_Iterable[_Union[VolumeInfo, _Mapping]]] = ..., conditions: _Optional[_Iterable[_Union[_types_pb2.AgentCondition, _Mapping]]] = ..., boot_id: _Optional[str] = ..., was_refused_as_copy: bool = ..., generation: _Optional[int] = ...) -> None: ...
 
 class RegisterPart(_message.Message):
     __slots__ = ["executors", "tasks"]

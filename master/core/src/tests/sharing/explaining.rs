@@ -127,7 +127,7 @@ fn a_demand_is_told_the_condition_of_the_agent_that_it_needs() {
     use proto_types::{AgentCondition, ConditionKind, link::FromAgent};
     let mut cluster = Cluster::new(1);
     let conditions = vec![AgentCondition::new(ConditionKind::DiskFull, "", "")];
-    cluster.world.say(&cluster.agents[0], FromAgent::Pong { number: 0, conditions });
+    cluster.world.say(&cluster.agents[0], FromAgent::Pong { number: 0, conditions, generation: 0 });
     cluster.add("own", 1, "cpus:2", FOREVER);
     cluster.run(2);
     let room = explain(&mut cluster, DemandQuery::Waiting("work".to_owned()), true).room;
