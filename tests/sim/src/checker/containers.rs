@@ -2,8 +2,12 @@
 
 use super::{Checker, invariants::Invariant};
 use crate::{agents::executors::containers::Container, faults::FaultKind, world::World};
-use docker_front_core::Key;
-use std::collections::BTreeMap;
+use docker_front_core::{Key, Refusal, View};
+use proto_types::AgentId;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The owner of all containers.
+pub(crate) const OWNER: &str = "ann";
 
 /// What a container's owner has asked for last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,6 +23,9 @@ pub struct ContainerHistory {
     pub resumed: u64,
     /// By key.
     wishes: BTreeMap<String, Wish>,
+    /// The agents whose containers the front may take for missing: those that were gone, and those that neither it nor
+    /// the master knew after a restore.
+    pub(crate) unknown_agents: BTreeSet<AgentId>,
 }
 
 impl Checker {
@@ -46,6 +53,42 @@ fn existing(world: &World) -> BTreeMap<&str, &Container> {
         all.extend(own.map(|(key, container)| (key.as_str(), container)));
     }
     all
+}
+
+impl World {
+    /// Compares the names that the front shows with each other, and with those at the engines.
+    pub(crate) fn check_container_names(&mut self) {
+        let Some((_, view)) = self.docker_front() else { return };
+        let mut names = BTreeSet::new();
+        let twin = view.containers.values().find(|found| !names.insert(&found.name)).map(|found| found.name.clone());
+        let missing = existing(self).into_iter().find(|(key, found)| self.is_wrongly_missing(view, key, found));
+        let missing = missing.map(|(key, found)| format!("{key} has the name {}", found.reported.name));
+        if let Some(name) = twin {
+            self.checker.violate(Invariant::ContainerNamesAreUnique, format!("two containers are named {name}"));
+        }
+        if let Some(detail) = missing {
+            self.checker.violate(Invariant::NoExistingContainerIsMissing, detail);
+        }
+    }
+
+    fn is_wrongly_missing(&self, view: &View, key: &str, container: &Container) -> bool {
+        let Some(agent) = container.agent() else { return false };
+        if self.checker.containers.unknown_agents.contains(&agent) || view.gone.contains(&agent) {
+            return false;
+        }
+        let is_explained = view.containers.get(&Key(key.to_owned())).is_some_and(|record| {
+            let is_being_created = record.id.is_empty() && view.ready(&agent).is_ok();
+            is_being_created || record.name != container.reported.name
+        });
+        !is_explained && matches!(view.container(OWNER, &container.reported.name), Err(Refusal::NotFound(_)))
+    }
+}
+
+/// The engines have each name once.
+pub(super) fn container_names_are_unique(world: &World) -> Option<String> {
+    let mut names = BTreeSet::new();
+    let twin = existing(world).into_values().find(|found| !names.insert(found.reported.name.clone()))?;
+    Some(format!("the engines have two containers named {}", twin.reported.name))
 }
 
 /// The front lists exactly the containers of the engines, and exactly those that run have a claim.

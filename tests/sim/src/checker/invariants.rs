@@ -126,6 +126,10 @@ invariants! {
     ARestoreStopsNoInstanceWithVolumes = "a_restore_stops_no_instance_with_volumes",
     /// The Docker front never starts a container that its owner has stopped.
     AStoppedContainerStaysStopped = "a_stopped_container_stays_stopped",
+    /// No two containers of the Docker front have the same name, and neither have two at the engines once healed.
+    ContainerNamesAreUnique = "container_names_are_unique",
+    /// The Docker front only says that a name has no container if that is true. `docker rm -f` takes that for a success.
+    NoExistingContainerIsMissing = "no_existing_container_is_missing",
     /// A release is only launched after its migration has really succeeded.
     NoMigrationIsSkipped = "no_migration_is_skipped",
     /// A migration that is older than the last successful one only runs if a user restarts it.

@@ -19,7 +19,7 @@ const UNDER_WAY: Duration = Duration::from_secs(15);
 
 type Check = fn(&World) -> Option<String>;
 
-const CHECKS: [(Invariant, Check); 21] = [
+const CHECKS: [(Invariant, Check); 22] = [
     (Invariant::SomebodyLeads, somebody_leads),
     (Invariant::EveryLivingAgentIsConnected, every_living_agent_is_connected),
     (Invariant::EveryLivingSchedulerIsSubscribed, every_living_scheduler_is_subscribed),
@@ -35,6 +35,7 @@ const CHECKS: [(Invariant, Check); 21] = [
     (Invariant::ACorrectFileRepairsTheStack, releases::a_correct_file_repairs_the_stack),
     (Invariant::HaproxyServesTheHealthyInstances, traffic::haproxy_serves_the_healthy_instances),
     (Invariant::TheFrontKnowsEveryContainer, containers::the_front_knows_every_container),
+    (Invariant::ContainerNamesAreUnique, containers::container_names_are_unique),
     (Invariant::EveryRestartPolicyIsObeyed, containers::every_restart_policy_is_obeyed),
     (Invariant::NoAcknowledgedJobIsLost, jobs::no_acknowledged_job_is_lost),
     (Invariant::EveryJobEnds, jobs::every_job_ends),

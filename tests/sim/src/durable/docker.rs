@@ -62,12 +62,31 @@ impl World {
         let is_gone = |id: &&AgentId| self.model.agents.get(*id).is_some_and(|agent| agent.state == AgentState::Gone);
         let gone: Vec<AgentId> =
             view.nodes.keys().filter(|id| !view.gone.contains(*id)).filter(is_gone).cloned().collect();
+        let all_gone: Vec<AgentId> = self.model.agents.keys().filter(is_gone).cloned().collect();
+        self.checker.containers.unknown_agents.extend(all_gone);
+        self.send_known_agents(index);
         for machine in (0..self.agents.len() as u32).map(AgentIndex) {
             self.serve_tunnel(index, machine, is_subscribed);
         }
         for agent in gone {
             self.give_docker(index, Input::AgentGone(agent));
         }
+        self.check_container_names();
+    }
+
+    /// Hands the master's list of agents to a restored front.
+    fn send_known_agents(&mut self, index: SchedulerIndex) {
+        let Some((_, view)) = self.docker_front() else { return };
+        if !view.awaits_agents() || !view.subscribed || self.leading().is_none() {
+            return;
+        }
+        let is_unknown = |id: &AgentId| !view.nodes.contains_key(id) && !self.model.agents.contains_key(id);
+        let unknown: Vec<AgentId> =
+            self.agents.iter().filter_map(|agent| agent.id.clone()).filter(is_unknown).collect();
+        self.checker.containers.unknown_agents.extend(unknown);
+        let known = self.model.agents.iter().filter(|(_, agent)| agent.state != AgentState::Gone);
+        let known = known.map(|(id, agent)| (id.clone(), (*agent.info).clone())).collect();
+        self.give_docker(index, Input::KnownAgents(known));
     }
 
     /// A node executor needs an invitation, which comes through the master.
@@ -139,6 +158,10 @@ impl World {
                 let (machine, key) = find(agent, id)?;
                 self.checker.front_starts_container(&key);
                 self.set_container_state(machine, &key, ContainerState::Running);
+            }
+            Action::RenameContainer { agent, id, name } => {
+                let (machine, key) = find(agent, id)?;
+                self.rename_container(machine, &key, name);
             }
             Action::RemoveContainer(agent, id) | Action::RemoveLostContainer(agent, id) => {
                 let (machine, key) = find(agent, id)?;

@@ -181,7 +181,7 @@ switches! {
     /// Machines report every stopped container as interrupted.
     EveryStopTakenForInterruption = "every-stop-taken-for-interruption" found by AStoppedContainerStaysStopped,
     /// A node executor's first report leaves out the containers that do not run.
-    ContainerUnreported = "container-unreported" found by TheFrontKnowsEveryContainer,
+    ContainerUnreported = "container-unreported" found by TheFrontKnowsEveryContainer | NoExistingContainerIsMissing,
 }
 
 impl fmt::Display for Switch {

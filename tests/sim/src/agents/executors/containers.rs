@@ -189,6 +189,13 @@ impl World {
         }
     }
 
+    pub(crate) fn rename_container(&mut self, index: AgentIndex, key: &str, name: &str) {
+        let Some(container) = self.machine(index).engine.containers.get_mut(key) else { return };
+        name.clone_into(&mut container.reported.name);
+        let state = container.reported.state;
+        self.set_container_state(index, key, state);
+    }
+
     pub(crate) fn set_container_state(&mut self, index: AgentIndex, key: &str, state: ContainerState) {
         let Some(container) = self.machine(index).engine.containers.get_mut(key) else { return };
         container.reported.state = state;

@@ -2,7 +2,7 @@
 
 use crate::{
     agents::executors::containers::Container,
-    checker::containers::Wish,
+    checker::containers::{OWNER, Wish},
     kernel::{
         Event,
         hosts::{AgentIndex, SchedulerIndex},
@@ -63,8 +63,14 @@ impl World {
     }
 
     fn run_container(&mut self, index: SchedulerIndex) {
+        let Some((_, view)) = self.docker_front() else { return };
+        // The first name that looks free is the most likely one to belong to a container that a backup lacks.
+        let mut names = (0..=view.containers.len()).map(|number| format!("c{number}"));
+        let name = names.find(|name| view.containers.values().all(|found| found.name != *name));
         let placement = Placement {
-            owner: "ann".to_owned(),
+            owner: OWNER.to_owned(),
+            // A container that waits for room would already have that name.
+            name: name.filter(|_| view.waiting == 0),
             image: "busybox".to_owned(),
             amounts: Amounts { millicpus: 200, mem: 64, gpus: 0 },
             has_restart_policy: !self.kernel.rngs.users.once_in(3),
