@@ -11,6 +11,7 @@ mod networks;
 mod output;
 mod overlay;
 mod projects;
+mod restores;
 mod sharing;
 mod steps;
 mod stores;
