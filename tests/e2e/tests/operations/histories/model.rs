@@ -63,6 +63,8 @@ pub(super) struct Model {
     pub(super) jobs: Vec<Job>,
     /// The containers that were asked for.
     pub(super) containers: BTreeSet<String>,
+    /// The name and time of each `docker run` of the present round that may have created a container.
+    pub(super) runs: Vec<(String, Period)>,
     names: u64,
 }
 
@@ -92,9 +94,30 @@ impl Model {
         self.restores.push(time);
     }
 
+    /// Whether a restore may have hidden a container of this name, so that a later `docker run` got the name too.
+    fn may_have_twin(&self, name: &str) -> bool {
+        let runs: Vec<&Period> = self.runs.iter().filter(|(own, _)| own == name).map(|(_, time)| time).collect();
+        self.restores.iter().any(|restore| {
+            let is_hidden = runs.iter().any(|run| run.end > restore.start && run.start < restore.end);
+            is_hidden && runs.iter().filter(|run| run.end > restore.start).count() > 1
+        })
+    }
+
+    /// The Docker front may only rename a container whose name another one has got.
+    pub(super) fn check_container_name(&self, name: &str) -> Result<()> {
+        let Some((former, _)) = name.split_once("-renamed-") else { return Ok(()) };
+        let is_of_earlier_round = self.writes.contains_key(name);
+        ensure!(is_of_earlier_round || self.may_have_twin(former), "nothing explains the name {name}");
+        Ok(())
+    }
+
     /// Fails unless this value was written, and no acknowledged write has begun after that one had ended.
     pub(super) fn check(&self, name: &str, value: &str) -> Result<()> {
         let Some(writes) = self.writes.get(name) else { return Ok(()) };
+        // The hidden container keeps its name if it is found after the later one's removal.
+        if self.may_have_twin(name) && writes.iter().any(|write| write.value.as_deref() == Some(ABSENT)) {
+            return Ok(());
+        }
         let may_be_lost = |write: &Write| {
             self.restores.iter().any(|restore| write.time.end > restore.start && write.time.start < restore.end)
         };
@@ -117,6 +140,7 @@ impl Model {
         let seen =
             Write { value: Some(value.to_owned()), undone_by: Vec::new(), time: now..now, outcome: Outcome::Done };
         self.writes.insert(name.to_owned(), vec![seen]);
+        self.runs.retain(|(own, _)| own != name);
     }
 }
 
@@ -154,4 +178,18 @@ fn only_a_later_command_brings_back_the_values_before_a_bad_release() {
     assert!(model.check("instances", "3").is_err());
     model.undo(Undo::SetSecret, 6_000, Outcome::Done);
     assert_eq!(["1", "2", "3"].map(|count| model.check("instances", count).is_ok()), [false, true, true]);
+}
+
+#[harness::test]
+fn only_a_second_container_after_a_restore_explains_a_new_name_or_a_return() {
+    let mut model = Model::default();
+    let is_allowed =
+        |model: &Model| [model.check("web", "running"), model.check_container_name("web-renamed-1")].map(|x| x.is_ok());
+    model.runs.push(("web".to_owned(), 1_000..2_000));
+    model.restore(0..10_000);
+    let removal = Change { name: "web".to_owned(), value: Some(ABSENT.to_owned()), undone_by: Vec::new() };
+    model.write(removal, 20_000..21_000, Outcome::Done);
+    assert_eq!(is_allowed(&model), [false, false]);
+    model.runs.push(("web".to_owned(), 11_000..12_000));
+    assert_eq!(is_allowed(&model), [true, true]);
 }

@@ -277,9 +277,12 @@ impl History {
         let began = now();
         let quoted = request.line.replace('\'', r"'\''");
         let ran = shell.attempt(&format!("timeout -k 5 100 bash -c '{quoted}'")).await?;
+        let is_run = matches!(operation, Operation::Container(ContainerVerb::Run, _));
         let outcome = match ran.code {
             Some(0) => Outcome::Done,
             _ if ran.errors.contains("is being changed by") => Outcome::Refused,
+            // A restore may come between the two requests of a `docker run`.
+            _ if !is_run && ran.errors.contains("cannot tell whether container") => Outcome::Refused,
             _ => Outcome::Unknown,
         };
         let values: Vec<_> = request.changes.iter().filter_map(|change| change.value.as_deref()).collect();
@@ -290,6 +293,9 @@ impl History {
         ));
         let mut model = self.model.borrow_mut();
         for mut change in request.changes {
+            if is_run {
+                model.runs.push((change.name.clone(), began..now()));
+            }
             // A `docker run` that fails halfway may leave its container in any state.
             change.value.take_if(|_| outcome == Outcome::Unknown && matches!(operation, Operation::Container(..)));
             model.write(change, began..now(), outcome);

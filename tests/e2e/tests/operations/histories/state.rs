@@ -19,10 +19,22 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// Reads lines of a name and a state.
-fn states(listed: &str) -> Values {
-    let pairs = listed.lines().filter_map(|line| line.split_once(' '));
-    pairs.map(|(name, state)| (name.to_owned(), state.to_owned())).collect()
+/// Reads lines of a name and a state. Fails if two containers have the same name.
+fn states(listed: &str) -> Result<Values> {
+    let mut values = Values::new();
+    for (name, state) in listed.lines().filter_map(|line| line.split_once(' ')) {
+        ensure!(values.insert(name.to_owned(), state.to_owned()).is_none(), "two containers are named {name}");
+    }
+    Ok(values)
+}
+
+/// The id under which a machine shows a task. A claim appears as its container, whose key begins the claim's id.
+fn running_id(task: &Value) -> &str {
+    let id = text(&task["id"]);
+    match id.split_once('.') {
+        Some((key, _)) if text(&task["executor_id"]).starts_with("docker-node") => key,
+        _ => id,
+    }
 }
 
 impl History {
@@ -145,16 +157,13 @@ impl History {
     /// Each agent runs exactly its listed tasks, and uses the sum of their resources.
     async fn check_machines(&self, tasks: &[Value]) -> Result<()> {
         const RUNNING: &str = r#"grep -saho 'PROFFER_TASK_ID=[[:graph:]]*' /proc/[0-9]*/environ | cut -d = -f 2
-            docker ps --filter label=proffer.pool --format '{{.Names}}'"#;
+            docker ps --filter label=proffer.pool --format '{{.Label "proffer.task"}}'"#;
         let agents = self.json("agents").await?;
         ensure!(agents.len() == NODES.len(), "the agents are {}", Value::from(agents));
         for agent in &agents {
             let node = text(&agent["hostname"]);
             let own: Vec<&Value> = tasks.iter().filter(|task| task["agent_id"] == agent["id"]).collect();
-            // The process of a claim is its container.
-            let is_claim = |task: &Value| text(&task["executor_id"]).starts_with("docker-node");
-            let listed: BTreeSet<&str> =
-                own.iter().map(|task| text(&task[if is_claim(task) { "name" } else { "id" }])).collect();
+            let listed: BTreeSet<&str> = own.iter().map(|task| running_id(task)).collect();
             let running = self.site.shell("root", node).run(RUNNING).await?;
             let running: BTreeSet<&str> = running.lines().collect();
             ensure!(running == listed, "{node} runs {running:?}, but its tasks are {listed:?}");
@@ -174,15 +183,25 @@ impl History {
         if names.is_empty() {
             return Ok(Values::new());
         }
-        let mut existing = Values::new();
+        let mut lists = Vec::new();
         for node in NODES {
-            existing.extend(states(&self.site.shell("root", node).run(&format!("docker {LIST}")).await?));
+            lists.push(self.site.shell("root", node).run(&format!("docker {LIST}")).await?);
         }
-        let listed = states(&self.user.run(&format!("{DOCKER} {LIST}")).await?);
+        let mut existing = states(&lists.join("\n")).context("the engines")?;
+        let listed = states(&self.user.run(&format!("{DOCKER} {LIST}")).await?).context("the front")?;
+        for name in existing.keys() {
+            self.model.borrow().check_container_name(name)?;
+        }
         ensure!(listed == existing, "the front lists {listed:?}, but the engines have {existing:?}");
         for name in names {
             existing.entry(name).or_insert_with(|| ABSENT.to_owned());
         }
         Ok(existing)
     }
+}
+
+#[harness::test]
+fn two_containers_with_one_name_are_reported() {
+    assert_eq!(states("a running\nb exited\n").unwrap().len(), 2);
+    assert_eq!(states("a running\n\na running").unwrap_err().to_string(), "two containers are named a");
 }
