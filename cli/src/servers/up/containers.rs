@@ -1,11 +1,15 @@
 //! The containers of a cluster: they are the engine's, so that the end of the processes under this one does not end them.
 
-use agent_executor::docker::{Engine, Settings};
+use agent_executor::{
+    DOCKER_SOCKET,
+    docker::{Engine, Settings},
+};
 use anyhow::Result;
 use bollard::query_parameters::{ListContainersOptions, ListNetworksOptions, ListVolumesOptions, RemoveVolumeOptions};
 use docker_front_api::labels::POOL;
 use std::{
     collections::HashMap,
+    ffi::OsStr,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -23,6 +27,23 @@ pub(crate) fn engine() -> Engine {
 pub(super) async fn has_engine() -> bool {
     let Some(socket) = socket(&[]) else { return false };
     UnixStream::connect(socket).await.is_ok()
+}
+
+/// The lines of the welcome that name the agents' engine.
+pub(super) fn describe_engine() -> Option<String> {
+    Some(describe(&socket(&[])?, std::env::var_os("DOCKER_HOST").as_deref()))
+}
+
+/// Agents never follow `DOCKER_HOST`, because it may lead to a Docker front or to another machine.
+fn describe(socket: &Path, docker_host: Option<&OsStr>) -> String {
+    let line = format!("  engine    {}", socket.display());
+    let is_other = |host: &OsStr| host.to_string_lossy().strip_prefix("unix://").map(Path::new) != Some(socket);
+    if docker_host.is_some_and(|host| !host.is_empty() && is_other(host)) {
+        return format!(
+            "{line}\n            DOCKER_HOST is ignored; for another engine, set {DOCKER_SOCKET} to the path of its socket"
+        );
+    }
+    line
 }
 
 /// The socket as an agent with these flags finds it: in the environment, or in the agents' configuration file.
@@ -91,5 +112,17 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), "docker-socket = \"/run/other.sock\"").unwrap();
         assert_eq!(socket(&["--config", file.path().to_str().unwrap()]), Some("/run/other.sock".into()));
+    }
+
+    #[test]
+    fn the_welcome_names_the_engine_and_says_if_docker_host_names_another() {
+        let lines = |host: Option<&str>| describe(Path::new("/run/docker.sock"), host.map(OsStr::new));
+        for same in [None, Some(""), Some("unix:///run/docker.sock")] {
+            assert_eq!(lines(same), "  engine    /run/docker.sock");
+        }
+        for other in ["unix:///run/user/1000/podman/podman.sock", "tcp://127.0.0.1:8082"] {
+            let lines = lines(Some(other));
+            assert!(lines.contains("DOCKER_HOST is ignored") && lines.contains("PROFFER_DOCKER_SOCKET"), "{lines}");
+        }
     }
 }

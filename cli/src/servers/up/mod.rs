@@ -142,6 +142,9 @@ fn welcome(layout: &Layout, docker_host: Option<String>) -> String {
     for (agent, hostname, resources) in layout.agents() {
         let _ = writeln!(text, "  {:9} {hostname} {resources}", agent.to_string());
     }
+    if let Some(engine) = containers::describe_engine() {
+        let _ = writeln!(text, "{engine}");
+    }
     let _ = match layout.http {
         Some(http) => {
             writeln!(text, "  services  http://NAME.localhost:{http}, with the label HAPROXY_0_VHOST=NAME.localhost")
@@ -173,7 +176,7 @@ fn welcome(layout: &Layout, docker_host: Option<String>) -> String {
     let docker = match docker_host {
         Some(host) => format!("export DOCKER_HOST={}", quoted(&host)),
         None if layout.docker.is_some() => "see the error above".to_owned(),
-        None => "start a Docker engine that you may use, and run `proffer up` again".to_owned(),
+        None => "you cannot connect to the engine above; start it, and run `proffer up` again".to_owned(),
     };
     let _ = writeln!(text, "for docker and Compose: {docker}");
     let _ = writeln!(text, "To require credentials: {master}proffer user add NAME --may developer");
