@@ -41,7 +41,7 @@ const LAUNCH_BYTES_MAX: usize = 1 << 20;
 #[derive(Debug, Default)]
 pub struct TaskQueue {
     waiting: VecDeque<Entry>,
-    /// How many tasks of each size wait.
+    /// The number of waiting tasks, by the resources that they ask for.
     sizes: HashMap<Resources, usize>,
     /// The launched tasks, indexed by the task id that the launch used. After a retry, that id differs from the id with
     /// which the task was pushed.
@@ -240,8 +240,10 @@ impl TaskQueue {
         (!waits_again).then_some(TaskStatus { task, ..status })
     }
 
-    /// Handles a rejected launch. If the task can never be launched, this returns the id with which you pushed the
-    /// task. Otherwise, the queue adds the task to the waiting tasks again, unless the task was cancelled.
+    /// Handles a rejected launch.
+    ///
+    /// If the task can never be launched, this returns the id with which you pushed it. In all other cases it returns
+    /// `None`, and the task waits in the queue again. A cancelled task is dropped instead.
     pub fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: &Rejection) -> Option<TaskId> {
         if self.killed.remove(&task) {
             return None;

@@ -19,10 +19,11 @@ pub struct Config {
     pub reregistration_timeout: Duration,
     /// How long an agent may be unreachable before the master marks the agent and its tasks as gone.
     pub gone_after: Duration,
-    /// How long the master waits for tasks without a time limit to free resources for a demand.
+    /// How long the master waits for a running task to end, if a demand needs its resources and the task has no time
+    /// limit.
     ///
-    /// The master does not expect a task to end if the task has already run for this long. It also gives up the
-    /// resources that it has kept for a demand if they have been idle for this long.
+    /// The master does not wait for a task that has already run for this long. It also stops keeping resources for a
+    /// demand once they have been idle for this long.
     pub keep_room_for: Duration,
     /// The time between two heartbeats on a scheduler's event stream.
     pub heartbeat_interval: Duration,

@@ -1,9 +1,10 @@
 //! Refuses a machine that registers with a copy of an agent's disk, if the copy's volumes are out of date, or if the
 //! original machine still answers.
 //!
-//! A copy without old volumes looks just like the original machine after a reboot, whose old link may still seem open.
-//! So the master pings the agent on the old link. The newly registering machine (the newcomer) must retry until the
-//! original answers that ping, or until the old link times out.
+//! A copy without old volumes looks just like the original machine after a reboot. Both have the agent's id and a new
+//! boot id, and in both cases the agent's old link may still seem open. So the master pings the agent on the old link,
+//! and makes the registering machine (the newcomer) retry. If the ping gets an answer, the newcomer is a copy. If the
+//! old link times out, the master admits the newcomer.
 
 use crate::{Body, LinkId, Master};
 use proto_types::{

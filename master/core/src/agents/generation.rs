@@ -42,7 +42,8 @@ impl Master {
         is_old.then(|| Duration::from_millis(agent.generation.latest - reported))
     }
 
-    /// Takes the generation of an admitted agent, even a lower one. An operator may have accepted an old directory.
+    /// Records the generation of an agent that has just been admitted. It replaces the known generation even if it is
+    /// lower, because an operator may have accepted an old copy of the work directory.
     pub(super) fn admit_generation(&mut self, id: &AgentId, reported: u64) {
         let Some(agent) = self.agents.change_unseen(id) else { return };
         agent.generation.latest = reported;

@@ -397,8 +397,8 @@ fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Checks that the agent has enough unreserved resources for the reservation `info`. `before` has the resources that an
-/// existing reservation with the same id already holds.
+/// Checks that the agent has enough unreserved resources for a reservation. If the reservation already exists, its
+/// present resources are passed as `before`, and count as available.
 fn check_room(id: &AgentId, agent: &Agent, info: &ReservationInfo, before: &Resources) -> Result<(), Refusal> {
     // Tasks may use resources that are not in the agent's total, for example a reservation that the registry has lost.
     // Such tasks really occupy unreserved resources, which are therefore not available. `excess` is the amount that

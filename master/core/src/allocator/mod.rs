@@ -4,8 +4,9 @@
 //! a framework wants offers again, or if a role's headroom has grown. Headroom is how much more a role may get under
 //! the limits and guarantees.
 //!
-//! When a framework can get no offer of an agent, the allocator records a refusal. Later rounds skip the framework on
-//! that agent until the cause of the refusal ends, so a round costs nothing if nothing has changed.
+//! Sometimes the allocator may not offer an agent's resources to a framework, for example because of a filter or a
+//! limit. It records that as a refusal. Later rounds skip the framework on that agent until the cause ends, so a round
+//! costs nothing if nothing has changed.
 //!
 //! Each framework and role has a number in the ranking, called its slot, and a refusal is one bit in a set of
 //! [`Slots`]. The bit of a role is only set if the bits of all active frameworks below the role are set. A search can
@@ -50,8 +51,8 @@ pub(crate) struct Allocator {
     waiting: Waiting,
     /// The unreserved free resources of the cluster after the last round.
     free: Quantities,
-    /// The value of [`crate::roles::Roles::need_changes`] when the last round began to offer free resources. A
-    /// different value means that the resources which must stay free for guarantees have changed.
+    /// The counter [`crate::roles::Roles::need_changes`], as it was when the last round began to offer free resources.
+    /// If the counter has grown since then, the resources that must stay free for guarantees have changed.
     need_changes: u64,
 }
 

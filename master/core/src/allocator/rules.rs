@@ -35,7 +35,7 @@ pub(crate) enum WhyNot {
     /// The framework holds as many offers as it can take.
     NoCredit,
     OffersExpired,
-    /// The budget of the framework's user leaves too little for an offer of any agent.
+    /// The framework's user has used up so much of their budget that the rest is too small for any offer.
     Budget,
 }
 

@@ -62,7 +62,8 @@ impl Refusals {
         });
     }
 
-    /// Records that a framework of the role would get an offer of this agent if the role had more headroom.
+    /// Records that the role waits for headroom on this agent. One of the role's frameworks wants the agent's free
+    /// resources, but a limit or another role's guarantee forbids the offer.
     pub(super) fn wait_for_headroom(&mut self, agent: &AgentId, role: &Role, room: &Headroom, waiting: &mut Waiting) {
         let bounds = self.bounds.entry(role.clone()).or_default();
         waiting.remove_agent(role, agent, bounds);

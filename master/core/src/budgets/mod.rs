@@ -266,8 +266,8 @@ impl Master {
         self.budgets.relieved.extend(self.budgets.frameworks.values().map(|(user, _)| user.clone()));
     }
 
-    /// Makes the next allocation round consider the frameworks of users whose budgets or account limits now
-    /// allow more resources.
+    /// Finds the users who may now hold more resources, under their budgets and account limits. The next allocation
+    /// round considers their frameworks again.
     pub(crate) fn wake_relieved_users(&mut self) {
         let Accounts { policies, frameworks, relieved, job_accounts, .. } = &mut self.budgets;
         let accounts = std::mem::take(&mut job_accounts.relieved);

@@ -174,8 +174,8 @@ impl<'a> VictimSearch<'a> {
         }
         let guarantee = self.guarantee_of(group);
         let is_due = match guarantee {
-            // The demand's task may already have started on another agent. So the scheduler gets time to lower the
-            // demand's count before the master kills anything.
+            // The task that the demand asks for may already have started on another agent. Killing other tasks for it
+            // would then be needless. So the scheduler first gets time to update its demand.
             Some(_) => self.cluster.now.monotonic.since(first.made) >= UPDATE_TIME,
             None => self.may_ask,
         };

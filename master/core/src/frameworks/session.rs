@@ -55,8 +55,8 @@ impl Session {
         numbered
     }
 
-    /// Builds a `NumberedEvent` with the given `number`, without using up a new number and without buffering the event.
-    /// Heartbeats are sent in this way.
+    /// Builds an event that gets no number of its own, such as a heartbeat. The event repeats an existing `number`, and
+    /// is not buffered.
     pub(crate) fn unnumbered(&self, number: u64, event: Event) -> Arc<NumberedEvent> {
         Arc::new(NumberedEvent { number, epoch: self.epoch, event })
     }

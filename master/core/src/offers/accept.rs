@@ -319,8 +319,8 @@ impl Master {
         Ok(())
     }
 
-    /// Returns a volume if the task asks for only a part of that volume. Another task could take the rest, and both
-    /// tasks would then write to the same files.
+    /// Finds a volume of which the task asks for only a part. Such a task is invalid: another task could take the rest,
+    /// and both would write to the same files.
     fn partial_volume<'a>(&self, agent: &AgentId, need: &'a Resources) -> Option<&'a Resource> {
         let total = &self.agents.get(agent)?.total;
         let whole = |resource: &Resource| total.iter().any(|existing| existing == resource);

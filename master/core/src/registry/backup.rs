@@ -16,7 +16,8 @@ pub struct RestoredRegistry {
     pub deactivated: BTreeSet<AgentId>,
     /// The services that got a new framework id after the backup was made. This maps the new id to the service's name.
     pub later_ids: BTreeMap<FrameworkId, String>,
-    /// Maps a service's old framework id to its new id, if the old framework was torn down after the backup was made.
+    /// The new ids of services such as marathon-lite, by their ids in the backup. A service gets a new framework id if
+    /// it subscribes again after a teardown.
     pub successors: BTreeMap<FrameworkId, FrameworkId>,
 }
 

@@ -32,13 +32,13 @@ impl Master {
         epoch.0.saturating_sub(self.epoch.0) > STEP_MAX
     }
 
-    /// Ends this master's term as the leader, because an agent or a scheduler has seen the epoch `seen`, which this
-    /// registry does not know.
+    /// Ends this master's time as the leader, because an agent or a scheduler has seen a later epoch than this master
+    /// knows.
     ///
-    /// There are two possible causes, and this function writes a log entry that works for both. If another master has
-    /// become the leader, the write fails, and the failure ends the term. If the registry was restored from a backup,
-    /// the write succeeds, and the effect `EndTerm` ends the term. The next leader then gets a higher epoch than
-    /// `seen`, and adopts the agents and frameworks that the backup lacks.
+    /// Either another master has become the leader, or the registry was restored from a backup. This function tries to
+    /// store a fact, which works in both cases. If another master leads, the write fails, and this master steps down.
+    /// After a restore, the write succeeds, and the effect `EndTerm` makes this master step down. The next leader then
+    /// gets a higher epoch than `seen`, and adopts the agents and frameworks that the backup lacks.
     pub(crate) fn on_later_epoch(&mut self, principal: &Principal, seen: Epoch) {
         if self.later_epoch.is_some_and(|known| known >= seen) || self.is_impossible_epoch(seen) {
             return;

@@ -174,7 +174,8 @@ impl Roles {
     /// Finds the first guarantee that cannot be met, checking `role` and then its ancestors. Returns the role that has
     /// this guarantee, and the missing amount.
     ///
-    /// A guarantee cannot be met if its unused part is larger than the resources in `free` that `role` may take.
+    /// The unused part of each guarantee must fit into the free resources. Free resources that `role` may not borrow do
+    /// not count.
     pub(crate) fn unmet_guarantee(&self, role: &Role, free: &Quantities) -> Option<(Role, Quantities)> {
         let guaranteed = self.upwards(role).filter(|(_, node)| !node.guarantee.is_empty());
         let lack = |node: &Node| node.need.minus(&node.need_below).minus(&free.minus(&self.unlent_to(role)));

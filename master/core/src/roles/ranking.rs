@@ -184,8 +184,10 @@ impl Ranking {
         self.vacant.push(slot);
     }
 
-    /// Activates the entry and its ancestors. This adds the entry to `activated` even if it is already active, because
-    /// its framework may now want offers that it did not want earlier.
+    /// Makes the entry and its ancestors active, so that they can get offers.
+    ///
+    /// The list `activated` tells the allocator which entries to look at again. An entry that is already active is
+    /// listed too, because its framework may now want offers that it did not want earlier.
     pub(super) fn activate(&mut self, slot: Slot) {
         self.activated.truncate(ACTIVATIONS_MAX - 1);
         self.activated.push_front(slot);

@@ -47,7 +47,7 @@ pub(crate) struct Task {
     /// has sent in the current session.
     pub(crate) tail: VecDeque<TaskStatus>,
     pub(crate) sent: usize,
-    /// The highest of the agent's sequence numbers that the scheduler has acknowledged.
+    /// The sequence number of the last update from the agent that the scheduler has acknowledged.
     pub(crate) acknowledged: u64,
     /// The highest of the agent's sequence numbers that the master has received.
     pub(crate) received: u64,
@@ -130,8 +130,8 @@ impl Task {
         self.tail.push_back(status);
     }
 
-    /// Drops the updates that the acknowledgement of `sequence` covers. Returns how many of the dropped updates the
-    /// master had sent in the current session.
+    /// Drops the updates up to the acknowledged sequence number. Returns how many of the dropped updates the master had
+    /// sent in the current session.
     pub(crate) fn acknowledge(&mut self, sequence: u64) -> usize {
         let is_from_master = sequence >= MASTER_SEQUENCES;
         if !is_from_master {

@@ -63,7 +63,8 @@ pub enum Fact {
         /// Whether the agent was unreachable for too long. Otherwise, an operator has marked it.
         timed_out: bool,
     },
-    /// An agent with persistent volumes has reported the generation of its work directory.
+    /// An agent with persistent volumes has reported its generation. That is a growing number in its work directory, by
+    /// which the master recognises an old copy of the directory.
     AgentGenerationSeen {
         /// The agent's id.
         agent: AgentId,

@@ -2,8 +2,8 @@
 
 use crate::{TaskInfo, old_forms};
 
-/// The environment variable that earlier releases used for [`TaskInfo::keep_output_mib`]. An agent also sets this
-/// variable for its executors, as the default for tasks that have no limit of their own.
+/// The environment variable with which an agent tells its executors the default of [`TaskInfo::keep_output_mib`].
+/// Schedulers of earlier releases also set it in a task, in place of that field.
 pub const KEEP_OUTPUT: &str = "PROFFER_KEEP_OUTPUT";
 
 /// The value of [`KEEP_OUTPUT`] is malformed.

@@ -44,8 +44,8 @@ pub struct Docker {
     pub required_sources: Vec<String>,
 }
 
-/// The prefix in `task:ID`. With this value as its network or its `ipc` option, a container shares the namespace of the
-/// task `ID`.
+/// The prefix in `task:ID`. A container can name `task:ID` as its network or as its `ipc` option. It then shares that
+/// namespace with the task `ID`.
 ///
 /// This replaces Docker's `container:NAME`. The task `ID` must be a container of the same framework on the same agent.
 pub const OF_TASK: &str = "task:";
