@@ -21,7 +21,7 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
     for framework in frameworks {
         let name = &framework.name;
         match framework.release().await {
-            Ok(Some(report)) => output::text(&format!("{name}: released. {report}"))?,
+            Ok(Some(report)) => output::text(&format!("{name}: released. Until now, it reported: {report}"))?,
             Ok(None) => output::text(&format!("{name}: nothing to release"))?,
             Err(error) => {
                 eprintln!("proffer: cannot release the framework {name}: {}", proffer_client::exit::chain(&*error));

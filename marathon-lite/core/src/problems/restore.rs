@@ -75,7 +75,7 @@ impl Restore {
         let (title, cause) = match self.restored {
             Some(_) => (
                 "The apps were restored from a backup",
-                "Changes of apps and pods since the backup are lost. Run-once apps that had not ended wait for the release.",
+                "Changes of apps and pods since the backup are lost. The release starts the run-once apps that had not ended.",
             ),
             None if !self.killed.is_empty() && now.0 < self.last_kill.0 + UNKNOWN_TASKS_MS => (
                 "marathon-lite killed tasks that it does not know",

@@ -127,7 +127,7 @@ async fn a_secured_cluster_comes_back_on_a_wiped_zookeeper_and_a_new_master() ->
     site.run(&restore).await?;
     servers.start(&site)?;
 
-    let killed = format!("lacks them: {lost}.1.0");
+    let killed = format!("lacks them: task {lost}.1.0");
     site.eventually("status", |status| status.contains(HELD) && status.contains(&killed)).await?;
     servers.job_is(&site, array, "COMPLETED").await?;
     assert!(site.run(&format!("app list {}", servers.marathon)).await?.contains("/kept"));

@@ -121,7 +121,7 @@ fn lost_jobs_are_killed_and_reported_and_no_number_repeats() {
         start(&mut world, Some(backup.clone()));
         tell_all(&mut world);
         assert_eq!(world.running(), ["1.1.0"]);
-        assert!(report(&world).contains(&format!("lacks them: {task}.")), "{}", report(&world));
+        assert!(report(&world).contains(&format!("lacks them: task {task}.")), "{}", report(&world));
         let new = world.submit("ann", ONE);
         assert!(new > lost, "{new} after {lost}");
         release(&mut world);
@@ -139,7 +139,7 @@ fn without_evidence_the_operator_is_warned_and_task_ids_do_not_repeat() {
     finish(&mut world);
     start(&mut world, Some(backup));
     tell(&mut world, Evidence::default());
-    assert!(report(&world).contains("unknown result: 1_1, 1_2, 2."), "{}", report(&world));
+    assert!(report(&world).contains("unknown result: job 1_1, job 1_2, job 2."), "{}", report(&world));
     assert!(report(&world).contains("starts 8 waiting elements"), "{}", report(&world));
     assert!(world.running().is_empty());
     release(&mut world);
@@ -161,7 +161,7 @@ fn a_gang_is_taken_over_only_with_all_its_tasks() {
         seen.tasks.truncate(if is_whole { 3 } else { 2 });
         tell(&mut world, seen);
         assert_eq!(world.job(gang).tally.active, u32::from(is_whole));
-        assert_eq!(report(&world).contains("unknown result: 1."), !is_whole, "{}", report(&world));
+        assert_eq!(report(&world).contains("unknown result: job 1."), !is_whole, "{}", report(&world));
     }
 }
 

@@ -31,12 +31,15 @@ impl View {
         let old = self.unended().filter(|job| job.id.0 <= record.last_kept && job.spec.schedule.is_none());
         let waiting: u64 = old.map(|job| u64::from(job.waiting_without_hold())).sum();
         let sentences = [
-            Some(format!("Jobs after number {} that were submitted before the restore are lost.", record.last_kept)),
-            list("Lost jobs that have run", &hold.lost_jobs),
-            list("Killed because the backup lacks them", &hold.killed),
+            Some(match record.last_kept {
+                0 => "The backup has no jobs, so all jobs from before the restore are lost.".to_owned(),
+                last => format!("The backup ends with job {last}, so later jobs from before the restore are lost."),
+            }),
+            list("Lost after they had started", "job", &hold.lost_jobs),
+            list("Killed because the backup lacks them", "task", &hold.killed),
             (hold.adopted > 0)
                 .then(|| format!("Taken over from the agents: {}.", count(hold.adopted, "newer attempt"))),
-            list("May have run after the backup, with an unknown result", &hold.repeated),
+            list("May have run after the backup, with an unknown result", "job", &hold.repeated),
             (waiting > 0).then(|| {
                 format!(
                     "The release starts {} from the backup, which may have run or been cancelled since. Cancel those \
@@ -57,9 +60,10 @@ impl View {
     }
 }
 
-/// A sentence such as `Killed: a, b and 3 more.` None if there are no names.
-fn list(what: &str, names: &BTreeSet<impl Display>) -> Option<String> {
-    let named: Vec<String> = names.iter().take(NAMED_MAX).map(ToString::to_string).collect();
+/// A sentence such as `Killed: task a, task b and 3 more.` None if there are no names. Without its `kind`, a job's
+/// number would read like a count.
+fn list(what: &str, kind: &str, names: &BTreeSet<impl Display>) -> Option<String> {
+    let named: Vec<String> = names.iter().take(NAMED_MAX).map(|name| format!("{kind} {name}")).collect();
     let rest = match names.len() - named.len() {
         0 => String::new(),
         more if names.len() >= LISTED_MAX => format!(" and at least {more} more"),
