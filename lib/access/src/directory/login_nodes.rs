@@ -48,6 +48,13 @@ impl Directory {
         if !is_unix_user(name) || name == NOBODY || name == OWNER {
             return Err(Refusal::Unauthenticated(format!("a login node cannot log in {name:?}; run `proffer login`")));
         }
+        if self.lost_id(name).is_some() {
+            return Err(Refusal::Unauthenticated(format!(
+                "a user {name} was lost when a backup was restored, and may have left jobs and files. If that was you, \
+                 ask an operator for `proffer user add {name} --restore --unix-user {name}`. Otherwise ask for `proffer \
+                 user remove {name}`, and then `proffer user add {name} --unix-user {name}`"
+            )));
+        }
         if self.is_name_retired(name) {
             return Err(Refusal::Unauthenticated(format!(
                 "the user {name} was removed from this cluster; an operator can undo that with `proffer user add {name} \

@@ -5,7 +5,10 @@ use super::{
     removal::{id, principal},
 };
 use crate::{Owner, name_of};
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    iter::successors,
+};
 
 impl Directory {
     /// The changes with which this restored directory keeps the user ids and Unix ids of `later`, which it replaces.
@@ -22,14 +25,17 @@ impl Directory {
                 record.former_numbers.push(*number);
             }
         }
-        for name in later.user_names() {
-            let ids = later.ids_of(name);
-            for id in ids.iter().filter(|id| !self.is_settled(id)) {
-                let record = records.entry(principal(id)).or_insert_with_key(|key| restored(key));
-                // Only the last holder of a name can return. The earlier ones were removed.
-                record.is_lost = ids.last() == Some(id);
-                record.is_removed = !record.is_lost;
+        let ids = later.user_names().into_iter().flat_map(|name| later.ids_of(name));
+        for id in ids.filter(|id| !self.is_settled(id)) {
+            let is_removed = later.removed(&id).is_some();
+            // A login node's Unix user has no account that a restore could lose.
+            if !is_removed && !later.is_present(&id) && !later.is_marked_lost(&id) {
+                continue;
             }
+            let record = records.entry(principal(&id)).or_insert_with_key(|key| restored(key));
+            record.is_removed = is_removed;
+            record.is_lost = !is_removed;
+            record.successor = later.successors_of(&id).find(|other| self.is_present(other)).map(str::to_owned);
         }
         records.into_iter().map(|(key, record)| Addition::Owner(key, record).into()).collect()
     }
@@ -43,8 +49,11 @@ impl Directory {
     /// The id that the next user of this name would get, if it belongs to a user whom a restore has lost.
     pub(super) fn lost_id(&self, name: &str) -> Option<String> {
         let id = self.present_id(name);
-        let is_lost = self.owners.get(&principal(&id)).is_some_and(|record| record.is_lost);
-        (is_lost && !self.accounts.contains_key(name)).then_some(id)
+        (self.is_marked_lost(&id) && !self.accounts.contains_key(name)).then_some(id)
+    }
+
+    fn is_marked_lost(&self, id: &str) -> bool {
+        self.owners.get(&principal(id)).is_some_and(|record| record.is_lost)
     }
 
     /// Only the operator knows whether a new user is the lost user of the same name.
@@ -71,9 +80,20 @@ impl Directory {
         (1..).map(|number| id(name, number)).take_while(is_known).collect()
     }
 
+    /// The ids of the users to whom the work of this removed user has passed, the earliest first.
+    fn successors_of(&self, id: &str) -> impl Iterator<Item = &str> {
+        let next = move |id: &str| self.removed(id)?.successor.as_deref();
+        successors(next(id), move |id| next(id))
+    }
+
     /// Whether the id belongs to a present or a removed user.
     fn is_settled(&self, id: &str) -> bool {
+        self.removed(id).is_some() || self.is_present(id)
+    }
+
+    /// Whether the id belongs to a user with an account.
+    fn is_present(&self, id: &str) -> bool {
         let name = name_of(id);
-        self.removed(id).is_some() || self.accounts.contains_key(name) && self.present_id(name) == id
+        self.accounts.contains_key(name) && self.present_id(name) == id
     }
 }
