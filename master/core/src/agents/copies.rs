@@ -1,16 +1,18 @@
-//! Refuses a machine that registers with a copy of an agent's disk, if the copy's volumes are out of date, or if the
-//! original machine still answers.
+//! Refuses a machine that registers with a copy of an agent's disk, if the agent has volumes and another copy has run
+//! later, or if the original machine still answers.
 //!
 //! A copy without old volumes looks just like the original machine after a reboot. Both have the agent's id and a new
 //! boot id, and in both cases the agent's old link may still seem open. So the master pings the agent on the old link,
 //! and makes the registering machine (the newcomer) retry. If the ping gets an answer, the newcomer is a copy. If the
 //! old link times out, the master admits the newcomer.
 
-use crate::{Body, LinkId, Master};
+use crate::{
+    Body, LinkId, Master,
+    state::timers::{Timer, TimerKey},
+};
 use proto_types::{
     AgentCondition, AgentId, ConditionKind,
     link::{RefusedReason, Registration, ToAgent},
-    time::Monotonic,
     wording::span,
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -24,6 +26,10 @@ const FORGET_AFTER: Duration = Duration::from_secs(30);
 /// The master tracks at most this many other machines that try to register with one agent's id.
 const NEWCOMERS_MAX: usize = 16;
 
+/// How to turn a refused machine into another agent.
+const SET_UP_AGAIN: &str =
+    "check that it has no newer data in volumes, stop its agent, remove its work directory, and set it up again";
+
 #[derive(Debug, Default)]
 pub(crate) struct Copies {
     /// The boot id of the machine that the master last admitted as this agent.
@@ -33,9 +39,8 @@ pub(crate) struct Copies {
     pings: BTreeMap<String, u64>,
     /// The number of the latest ping that the original machine has answered.
     answered: u64,
-    /// When the master last refused a machine with a copy of the agent's disk, and the agent condition that tells users
-    /// about the copy.
-    refused: Option<(Monotonic, AgentCondition)>,
+    /// The timer that ends the report of a refused copy, and the agent condition that tells users about the copy.
+    refused: Option<(TimerKey, AgentCondition)>,
 }
 
 impl Copies {
@@ -83,32 +88,35 @@ impl Master {
     }
 
     fn report_copy(&mut self, id: &AgentId, link: LinkId, registration: &Registration) {
-        const REMEDY: &str = "check that it has no newer data in volumes, stop its agent, remove its work directory, and set it up again";
         let hostname = &registration.info.hostname;
         let boot = &registration.boot.id;
         let message = format!(
-            "A machine with the name {hostname} and the boot id {boot} has a copy of its work directory. It is refused while \
-             this agent answers. To use it as another agent, {REMEDY}."
+            "A machine with the name {hostname} and the boot id {boot} has a copy of its work directory. It is refused, \
+             because both have run at the same time. To use it as another agent, {SET_UP_AGAIN}."
         );
         let refusal = format!(
             "agent {id} has run on another machine at the same time. If that machine is gone for good, restart this agent to \
-             take its place. To use this machine as another agent, {REMEDY}"
+             take its place. To use this machine as another agent, {SET_UP_AGAIN}"
         );
         self.send_refusal_of_copy(id, link, &message, refusal);
     }
 
+    /// The master does not know which directory has the newest data. It may have admitted a clone, and now refuse the
+    /// original.
     fn report_old_copy(&mut self, id: &AgentId, link: LinkId, registration: &Registration, age: Duration) {
-        const REMEDY: &str = "If the original work directory still exists, use that one. To continue with the old data \
-             instead, remove the file `generation` from the copy's work directory, and restart its agent. To use a clone \
-             as another agent, stop its agent, remove its work directory, and set it up again";
+        let remedy = format!(
+            "Either may have the newest data. To continue with the refused one, stop the other agent, remove the file \
+             `generation` from the refused directory, and restart its agent. To use its machine as another agent, \
+             {SET_UP_AGAIN}"
+        );
         let hostname = &registration.info.hostname;
         let message = format!(
-            "A machine with the name {hostname} was refused, because it has an old copy of the agent's work directory, \
-             as a clone or a restored snapshot does. Its persistent volumes are out of date. {REMEDY}."
+            "A machine with the name {hostname} was refused, because another work directory with this id has run later. \
+             {remedy}."
         );
         let refusal = format!(
-            "this work directory is an old copy, as in a clone or a restored snapshot. Agent {id} has run for {} since \
-             the copy was made, so the persistent volumes here are out of date. {REMEDY}",
+            "this work directory is refused, because another one with the id {id} has run {} later. One of them is a \
+             clone or a restored snapshot. {remedy}",
             span(age)
         );
         self.send_refusal_of_copy(id, link, &message, refusal);
@@ -117,8 +125,9 @@ impl Master {
     /// Shows `condition` to operators, and sends `message` to the copy.
     fn send_refusal_of_copy(&mut self, id: &AgentId, link: LinkId, condition: &str, message: String) {
         if let Some(agent) = self.agents.change_unseen(id) {
-            agent.copies.refused =
-                Some((self.now.monotonic, AgentCondition::new(ConditionKind::HasCopy, "", condition)));
+            let timer = self.timers.set(self.now.monotonic + FORGET_AFTER, Timer::ForgetCopy(id.clone()));
+            let condition = AgentCondition::new(ConditionKind::HasCopy, "", condition);
+            self.timers.cancel(agent.copies.refused.replace((timer, condition)).map(|(earlier, _)| earlier));
         }
         self.review_conditions(id);
         self.out.send_agent(None, link, ToAgent::Refused { reason: RefusedReason::Copy, message });
@@ -127,8 +136,12 @@ impl Master {
     pub(super) fn note_pong_of_original(&mut self, id: &AgentId, ping: u64) {
         let Some(agent) = self.agents.change_unseen(id) else { return };
         agent.copies.answered = agent.copies.answered.max(ping.min(agent.liveness.number));
-        if agent.copies.refused.take_if(|(at, _)| self.now.monotonic.since(*at) >= FORGET_AFTER).is_some() {
-            self.review_conditions(id);
-        }
+    }
+
+    /// Ends the condition of an agent whose copy no longer tries to register.
+    pub(super) fn forget_copy(&mut self, id: &AgentId) {
+        let Some(agent) = self.agents.change(id) else { return };
+        agent.copies.refused = None;
+        self.review_conditions(id);
     }
 }

@@ -1,7 +1,8 @@
 //! Tracks the generation of each agent's work directory, to recognise a clone or a snapshot with old volumes.
 //!
-//! An agent only reports a generation that is on its disk. So a lower generation proves that the directory is an old
-//! copy. A higher one is always right, because the registry lags behind the agents, and may have been restored.
+//! An agent only reports a generation that is on its disk. So a lower generation proves that another directory with
+//! the same id has run later. The master admits a higher one, because the registry lags behind the agents, and may have
+//! been restored.
 
 use crate::Master;
 use proto_types::{AgentId, Principal, link::Registration, registry::Fact, time::Monotonic};
@@ -32,7 +33,7 @@ impl Generation {
 }
 
 impl Master {
-    /// Returns how far the registering work directory is behind the agent's, if its persistent volumes are out of date.
+    /// Returns how far the registering work directory is behind the agent's, if it is and the agent has volumes.
     pub(super) fn age_of_old_copy(&self, id: &AgentId, registration: &Registration) -> Option<Duration> {
         let agent = self.agents.get(id)?;
         let reported = registration.boot.generation;

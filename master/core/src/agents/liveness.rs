@@ -69,6 +69,7 @@ impl Master {
                 Timer::Ping(id) => self.on_ping_due(&id),
                 Timer::Missing(id) => self.on_missing(&id),
                 Timer::GoneTimeout(id) => self.on_gone_timeout(&id),
+                Timer::ForgetCopy(id) => self.forget_copy(&id),
                 Timer::DrainDeadline(id) => self.on_drain_deadline(&id),
                 Timer::Failover(id) => self.on_failover_timeout(&id),
                 Timer::FailoverCheckpoint(id) => self.on_failover_checkpoint(&id),

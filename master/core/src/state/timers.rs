@@ -13,6 +13,8 @@ pub(crate) enum Timer {
     Missing(AgentId),
     /// The master marks an unreachable agent as gone.
     GoneTimeout(AgentId),
+    /// The master stops reporting a refused copy of an agent.
+    ForgetCopy(AgentId),
     /// The master kills the remaining tasks of a draining agent without a grace period.
     DrainDeadline(AgentId),
     /// The master removes a framework whose scheduler has not returned.

@@ -137,3 +137,35 @@ fn a_directory_without_a_generation_is_accepted_as_it_is() {
     world.fail_over();
     assert_eq!(arrive_with(&mut world, &original, 5), "admitted", "its clock may be behind");
 }
+
+#[test]
+fn the_refusal_of_an_original_after_its_clone_warns_of_newer_data() {
+    let (mut world, original) = with_database();
+    world.give(Input::AgentLinkClosed { link: original.link });
+    // A clone from before version 0.6 has no generation.
+    let link = world.send_registration(Some(&original.id), "cpus:1;disk:100", Vec::new(), Vec::new());
+    report(&mut world, &AgentHandle { link, ..original.clone() }, 50);
+    world.boot.generation = 20;
+    let link = world.send_registration(Some(&original.id), "cpus:1;disk:100", Vec::new(), Vec::new());
+    let [ToAgent::Refused { message, .. }] = &world.to_agents[&link][..] else { panic!("it is not refused") };
+    let view = world.master.agents.get(&original.id).unwrap().view();
+    for text in [message.as_str(), &*view.conditions[0].message] {
+        assert!(text.contains("no newer data in volumes") && !text.contains("out of date"), "{text}");
+        assert!(text.contains("set it up again"), "the end is cut off: {text}");
+    }
+}
+
+#[test]
+fn the_copy_of_an_absent_agent_is_reported_until_it_stops_trying() {
+    let (mut world, original) = with_database();
+    world.give(Input::AgentLinkClosed { link: original.link });
+    let has_copy =
+        |world: &World| has(&world.master.agents.get(&original.id).unwrap().view().conditions, ConditionKind::HasCopy);
+    for _ in 0..3 {
+        assert_eq!(arrive_with(&mut world, &original, 19), "refused");
+        world.advance(Duration::from_secs(20));
+        assert!(has_copy(&world));
+    }
+    world.advance(Duration::from_secs(11));
+    assert!(!has_copy(&world));
+}
