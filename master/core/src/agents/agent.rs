@@ -1,6 +1,8 @@
 //! The master's record of one agent.
 
-use super::{conditions::Conditions, copies::Copies, generation::Generation, unused, volumes::Borrowed};
+use super::{
+    conditions::Conditions, copies::Copies, generation::Generation, gone::GoneCause, unused, volumes::Borrowed,
+};
 use crate::{
     allocator::Refusals,
     demands::guarantees::GuaranteePart,
@@ -44,8 +46,8 @@ pub(crate) struct Agent {
     pub(crate) since: Wall,
     /// The principal that marked the agent as unreachable or gone.
     pub(crate) marked_by: Principal,
-    /// Whether the agent is gone because it was unreachable for too long, and not because an operator said so.
-    pub(crate) timed_out: bool,
+    /// Why the agent is gone. This only has a meaning in the state [`AgentState::Gone`].
+    pub(crate) gone_cause: GoneCause,
     /// The state that operators have asked for, such as draining.
     pub(crate) duty: AdminState,
     /// The principal that set `duty`.
@@ -155,7 +157,7 @@ impl Agent {
             state,
             since,
             marked_by: Principal::anonymous(),
-            timed_out: false,
+            gone_cause: GoneCause::Operator,
             duty: AdminState::Active,
             admin_state_by: Principal::anonymous(),
             unavailability: None,

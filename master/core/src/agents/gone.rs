@@ -4,7 +4,7 @@
 use super::liveness::CountedAs;
 use crate::{Body, Change, LogIndex, Master, effect::AgentState, state::timers::Timer};
 use proto_types::{
-    AgentId, Principal, TaskId, TaskState, TaskStatus,
+    AgentId, Principal, TaskState, TaskStatus,
     link::{RefusedReason, ToAgent},
     registry::Fact,
     status::{Reason, Source},
@@ -19,6 +19,40 @@ use std::time::Duration;
 /// The new leader computes from the wall clock how long an agent has been unreachable. Without the minimum, a wall
 /// clock that has jumped ahead would make the leader remove the agents at once.
 const GONE_AFTER_DIVISOR: u32 = 14;
+
+/// Why an agent is gone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum GoneCause {
+    Operator,
+    /// The agent was unreachable for too long.
+    Timeout,
+}
+
+impl GoneCause {
+    /// Reads the field `timed_out` of [`Fact::AgentMarkedGone`].
+    pub(crate) const fn recovered(timed_out: bool) -> Self {
+        if timed_out { Self::Timeout } else { Self::Operator }
+    }
+
+    pub(crate) fn fact(self, agent: &AgentId, since: Wall) -> Fact {
+        Fact::AgentMarkedGone { agent: agent.clone(), since, timed_out: self == Self::Timeout }
+    }
+
+    /// The state of the agent's tasks.
+    pub(crate) const fn task_state(self) -> TaskState {
+        match self {
+            Self::Operator => TaskState::GoneByOperator,
+            Self::Timeout => TaskState::Gone,
+        }
+    }
+
+    const fn reason(self) -> Reason {
+        match self {
+            Self::Operator => Reason::AgentRemovedByOperator,
+            Self::Timeout => Reason::AgentRemoved,
+        }
+    }
+}
 
 impl Master {
     /// Sets the timer that marks an unreachable agent as gone.
@@ -46,11 +80,7 @@ impl Master {
         };
         let away = Duration::from_millis(self.now.wall.0.saturating_sub(agent.since.0));
         let message = format!("agent {id} ({}) has not answered for {}", agent.info.hostname, span(away));
-        let wall = self.now.wall;
-        let lost = |task| {
-            TaskStatus::new(task, TaskState::Gone, Source::Master, wall).because(Reason::AgentRemoved, message.clone())
-        };
-        self.end_agent(id, &Principal::anonymous(), true, &message, lost);
+        self.end_agent(id, &Principal::anonymous(), GoneCause::Timeout, &message);
     }
 
     /// Marks the agent as gone at an operator's request, and reports the agent's tasks as gone. If the agent is still
@@ -61,40 +91,31 @@ impl Master {
             return agent.written;
         }
         let message = format!("agent {id} ({}) was marked gone by an operator", agent.info.hostname);
-        let wall = self.now.wall;
-        let lost = |task| {
-            TaskStatus::new(task, TaskState::GoneByOperator, Source::Master, wall)
-                .because(Reason::AgentRemovedByOperator, message.clone())
-        };
-        self.end_agent(id, principal, false, &message, lost)
+        self.end_agent(id, principal, GoneCause::Operator, &message)
     }
 
-    fn end_agent(
-        &mut self,
-        id: &AgentId,
-        principal: &Principal,
-        timed_out: bool,
-        message: &str,
-        lost: impl Fn(TaskId) -> TaskStatus,
-    ) -> Option<LogIndex> {
+    fn end_agent(&mut self, id: &AgentId, principal: &Principal, cause: GoneCause, message: &str) -> Option<LogIndex> {
         let agent = self.agents.get(id)?;
         let was = CountedAs::of(agent);
         let link = agent.link;
         let wall = self.now.wall;
-        let written = self.out.append(principal, Fact::AgentMarkedGone { agent: id.clone(), since: wall, timed_out });
+        let written = self.out.append(principal, cause.fact(id, wall));
         self.last_removal = Some(written);
         if let Some(link) = link {
             let refused = ToAgent::Refused { reason: RefusedReason::Gone, message: message.to_owned() };
             self.out.send_agent(Some(written), link, refused);
             self.out.push(Some(written), Body::CloseLink(link));
         }
-        self.agents.set_gone(id, wall, principal, timed_out);
+        self.agents.set_gone(id, wall, principal, cause);
         if let Some(agent) = self.agents.change(id) {
             agent.written = Some(written);
             agent.kills.clear();
             self.timers.cancel(agent.drain_timer.take());
         }
         self.detach(id, was);
+        let lost = |task| {
+            TaskStatus::new(task, cause.task_state(), Source::Master, wall).because(cause.reason(), message.to_owned())
+        };
         self.report_agent_lost(id, message, lost);
         Some(written)
     }

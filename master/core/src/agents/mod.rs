@@ -25,6 +25,7 @@ pub(crate) use agent::{Agent, Filter, Reserved};
 pub(crate) use free_resources::unused;
 
 use crate::{
+    agents::gone::GoneCause,
     effect::AgentState,
     input::LinkId,
     state::collections::{Handle, Table, Touched},
@@ -166,10 +167,10 @@ impl Agents {
     }
 
     /// Marks the agent as gone. This also ends the agent's reservations, drain and maintenance.
-    pub(crate) fn set_gone(&mut self, id: &AgentId, since: Wall, by: &Principal, timed_out: bool) {
+    pub(crate) fn set_gone(&mut self, id: &AgentId, since: Wall, by: &Principal, cause: GoneCause) {
         let Some(agent) = self.change(id) else { return };
         agent.state = AgentState::Gone;
-        agent.timed_out = timed_out;
+        agent.gone_cause = cause;
         agent.since = since;
         agent.marked_by = by.clone();
         agent.lose_volumes();

@@ -3,7 +3,7 @@
 use super::adoption::Adoption;
 use crate::{
     Config, Master,
-    agents::{Agent, Agents, Reserved, generation::Generation},
+    agents::{Agent, Agents, Reserved, generation::Generation, gone::GoneCause},
     allocator::{Allocator, RoundReport},
     demands::Planner,
     effect::{AgentState, output::Output},
@@ -114,7 +114,7 @@ impl Master {
                 }
             }
             Fact::AgentMarkedGone { agent: id, since, timed_out } => {
-                self.agents.set_gone(&id, since, &change.principal, timed_out);
+                self.agents.set_gone(&id, since, &change.principal, GoneCause::recovered(timed_out));
             }
             Fact::AgentForgotten { agent: id } => {
                 self.agents.remove(&id);
@@ -291,10 +291,7 @@ impl Master {
                     for lost in agent.lost_reservations() {
                         push(&lost.by, lost.fact(id));
                     }
-                    push(
-                        &agent.marked_by,
-                        Fact::AgentMarkedGone { agent: id.clone(), since, timed_out: agent.timed_out },
-                    );
+                    push(&agent.marked_by, agent.gone_cause.fact(id, since));
                 }
                 AgentState::Connected | AgentState::Disconnected | AgentState::Recovered => {}
             }

@@ -50,8 +50,7 @@ impl Master {
                 AgentState::Connected | AgentState::Disconnected => TaskState::Gone,
                 AgentState::Unreachable if agent.known => TaskState::Gone,
                 AgentState::Unreachable => TaskState::Unreachable,
-                AgentState::Gone if agent.timed_out => TaskState::Gone,
-                AgentState::Gone => TaskState::GoneByOperator,
+                AgentState::Gone => agent.gone_cause.task_state(),
             },
             None if self.expects_lost_agents() || self.agents.may_hold_unknown_tasks() => {
                 return self.recovering(&query.task);
