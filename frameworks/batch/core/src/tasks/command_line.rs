@@ -53,6 +53,9 @@ const THROUGH_PIPES: &str = r#"set --
 /// The same for a container, which only has the programs of its image.
 const THROUGH_SHELL_PIPES: &str = include_str!("container_output.sh");
 
+/// Keeps the task's own stderr for the warning of [`THROUGH_SHELL_PIPES`], because the job cannot empty that stream.
+const KEEP_STDERR: &str = "exec 6>&2\n";
+
 /// The job's agents, each with its number, its host and its count of tasks.
 fn agents<'a>(attempt: &'a Attempt<'_>) -> Vec<(u32, &'a str, u32)> {
     let mut agents: Vec<(u32, &str, u32)> = Vec::new();
@@ -140,6 +143,9 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> (Command, Option<JobS
         ..Placeholders::default()
     };
     let [output, error] = [&spec.output, &spec.error].map(|pattern| Some(placeholders.expand_plain(pattern.as_ref()?)));
+    if spec.docker.is_some() && (output.is_some() || error.is_some()) {
+        line.push_str(KEEP_STDERR);
+    }
     // Tasks that start together may write to one file, and must not empty it for each other.
     let to = if is_gang && !attempt.has_launcher() { ">>" } else { ">" };
     if let Some(output) = output.as_deref().map(|path| output_word(spec, path)) {

@@ -2,7 +2,15 @@
 # this shell, so the shell passes signals on and waits for the copies.
 proffer_pipe=$PROFFER_SANDBOX/.proffer-pipe
 { command -v cat && command -v sleep && mkfifo -m 666 "$proffer_pipe-1" "$proffer_pipe-2" "$proffer_pipe-3"; } \
-  >/dev/null 2>&1 || exec "$@"
+  >/dev/null 2>&1 || {
+  # A shell's "read" loses null bytes, so the job writes to its files itself. Descriptor 6 is the task's own stderr.
+  if [ -f /dev/stdout ] || [ -f /dev/stderr ]; then
+    echo "proffer: warning: if this job opens /dev/stdout or /dev/stderr with \">\", it empties its output file." \
+      "To prevent that, the container needs cat, sleep and a working mkfifo." >&6
+  fi
+  exec "$@" 6>&-
+}
+exec 6>&-
 (trap '' TERM HUP USR1 USR2; exec cat <"$proffer_pipe-1") & proffer_output=$!
 (trap '' TERM HUP USR1 USR2; exec cat <"$proffer_pipe-2" >&2) & proffer_error=$!
 [ /dev/stdout -ef /dev/stderr ] && proffer_stream=1 || proffer_stream=2

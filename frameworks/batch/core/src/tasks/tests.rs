@@ -154,3 +154,31 @@ fn the_line_of_a_container_keeps_all_output_signals_and_the_exit_code() {
     }
     fs::remove_dir_all(sandbox).unwrap();
 }
+
+#[test]
+fn a_container_without_the_programs_for_pipes_runs_its_job_and_warns_outside_of_the_output_file() {
+    use std::{fs, os::unix::fs::symlink, process};
+    let sandbox = std::env::temp_dir().join(format!("proffer-small-image-{}", process::id()));
+    for missing in ["cat", "mkfifo", "sleep"] {
+        let programs = sandbox.join("bin");
+        fs::create_dir_all(&programs).unwrap();
+        for name in ["cat", "dirname", "mkdir", "mkfifo", "sleep"].into_iter().filter(|name| *name != missing) {
+            symlink(format!("/usr/bin/{name}"), programs.join(name)).unwrap();
+        }
+        let run = |line: &str, output: &str| {
+            let spec = serde_json::json!({"command": ["/bin/sh", "-c", line], "docker": "any", "output": output});
+            let task = tasks(&spec.to_string(), &[(0, "n1", 1)]).remove(0);
+            let mut shell = process::Command::new("/bin/sh");
+            shell.args(["-c", &task.command.value]).current_dir(&sandbox);
+            let ended = shell.env("PATH", &programs).env("PROFFER_SANDBOX", &sandbox).output().unwrap();
+            (ended.status.code(), String::from_utf8(ended.stderr).unwrap())
+        };
+        assert_eq!(run(r"printf 'a\0b\nc'; exit 3", "out").0, Some(3), "{missing}");
+        assert_eq!(fs::read(sandbox.join("out")).unwrap(), b"a\0b\nc");
+        let (code, warning) = run("echo 1; echo 2 >/dev/stdout", "out");
+        assert_eq!(code, Some(0));
+        assert!(warning.starts_with("proffer: warning") && warning.contains(missing), "{warning}");
+        assert_eq!(run("echo 1", "/dev/null"), (Some(0), String::new()), "a device cannot be emptied");
+        fs::remove_dir_all(&sandbox).unwrap();
+    }
+}
