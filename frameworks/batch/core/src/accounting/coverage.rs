@@ -38,6 +38,8 @@ pub struct Measurement {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Coverage {
+    /// When this record was first stored. 0: it is not stored yet.
+    created_ms: u64,
     /// The epoch of the last master that has measured for this framework. 0: none has.
     epoch: u64,
     /// All work outside of jobs before this time is billed, or lies in a gap.
@@ -95,6 +97,15 @@ impl View {
         found
     }
 
+    /// The time up to which a recovered store has all usage. A backup does not contain its own time, so a store
+    /// without charges uses the last time that it does contain.
+    pub(crate) fn usage_known_until_ms(&self) -> u64 {
+        self.shares.last_charge_ms().unwrap_or_else(|| {
+            let submissions = self.jobs.values().map(|job| job.submitted_ms);
+            submissions.fold(self.coverage.created_ms.max(self.other_work_billed_ms), u64::max)
+        })
+    }
+
     fn coverage_with(&self, measurement: Measurement) -> Coverage {
         // A cluster that has only ever run jobs needs neither the writes nor the warnings.
         if measurement.epoch == 0 || self.other_work_billed_ms == 0 {
@@ -116,7 +127,10 @@ impl Batch {
         self.store_coverage(coverage);
     }
 
-    fn store_coverage(&mut self, coverage: Coverage) {
+    fn store_coverage(&mut self, mut coverage: Coverage) {
+        if coverage.created_ms == 0 {
+            coverage.created_ms = self.now.wall.0;
+        }
         if self.config.accounting && coverage != *self.view.coverage {
             self.outbox.put(&Key::Coverage, store::json(&coverage));
             self.view.coverage = Arc::new(coverage);

@@ -189,11 +189,11 @@ impl Batch {
 }
 
 impl Shares {
-    /// When anybody was last charged, in milliseconds since 1970. 0: never.
-    pub(crate) fn last_charge_ms(&self) -> u64 {
+    /// When anybody was last charged, in milliseconds since 1970.
+    pub(crate) fn last_charge_ms(&self) -> Option<u64> {
         // The sums of accounts are made anew by each leader.
         let of_users = self.used.iter().filter(|(key, _)| !key.ends_with('/'));
-        of_users.map(|(_, usage)| usage.at_ms).max().unwrap_or(0)
+        of_users.map(|(_, usage)| usage.at_ms).max()
     }
 
     /// Sums up the accounts anew, and forgets what runs.

@@ -69,7 +69,7 @@ impl Batch {
             batch.recover_job(id);
             batch.dependencies.touch(id);
         }
-        batch.restore_check.last_charge_ms = batch.view.shares.last_charge_ms();
+        batch.restore_check.usage_known_until_ms = batch.view.usage_known_until_ms();
         batch.account_recovered();
         batch.on_policy_change();
         batch.propagate_changes();

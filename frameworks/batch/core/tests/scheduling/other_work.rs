@@ -145,3 +145,23 @@ fn reports_name_the_time_between_a_backup_and_its_restore() {
         assert_eq!(gaps(&world, 0), [(2, 9)]);
     }
 }
+
+#[test]
+fn the_gap_of_a_backup_without_usage_begins_at_its_last_recorded_time() {
+    for (has_job, from) in [(false, 2), (true, 4)] {
+        let mut world = with_accounting();
+        world.now.wall.0 = 2 * HOUR_MS;
+        measure(&mut world, 1, [0, 2], Some(2));
+        world.now.wall.0 = 4 * HOUR_MS;
+        measure(&mut world, 1, [0, 2], Some(4));
+        if has_job {
+            submit(&mut world, "ann", json!({"held": true}));
+            world.settle();
+        }
+        world.now.wall.0 = 9 * HOUR_MS;
+        world.store.insert(RESTORED_KEY.to_owned(), b"1".to_vec());
+        world.crash();
+        world.settle();
+        assert_eq!(gaps(&world, 0), [(from, 9)]);
+    }
+}

@@ -98,8 +98,8 @@ pub(crate) struct Check {
     was_released: bool,
     /// The last job that this term found in the store.
     pub(crate) last_recovered: Option<JobId>,
-    /// When the store that this term found was last charged for any usage, in milliseconds since 1970.
-    pub(crate) last_charge_ms: u64,
+    /// The store that this term found has all usage up to this time, in milliseconds since 1970.
+    pub(crate) usage_known_until_ms: u64,
     /// Answers that a task is not there. The evidence may tell how the task ended.
     absent: BTreeMap<TaskId, TaskStatus>,
     /// Last updates of tasks that are not taken over yet. Evidence that is on its way may still list them as running.
@@ -269,7 +269,7 @@ impl Batch {
             let record = self.record_mut();
             record.hold = Some(Hold { since_ms, ..Hold::default() });
             record.last_kept = last;
-            self.note_restore_gap(self.restore_check.last_charge_ms);
+            self.note_restore_gap(self.restore_check.usage_known_until_ms);
             self.mark_all_jobs();
         }
         if is_new || job > self.last_job_id {
