@@ -185,6 +185,16 @@ mod tests {
     }
 
     #[test]
+    fn a_missing_route_of_version_0_5_is_recognised_for_each_caller() {
+        let why = "there is no GET /v1/accounting/gaps";
+        let for_users = json!({"message": why, "error": why});
+        let for_administrators = json!({"message": "there is nothing at this address; see /v1/jobs"});
+        for body in [for_users, for_administrators] {
+            assert!(refusal(404, None, &body).lacks_route(), "{body}");
+        }
+    }
+
+    #[test]
     fn another_server_is_told_from_a_missing_job() {
         let other = Refusal::OtherServer { status: 404 };
         assert_eq!(refusal(404, Some("unknown_route"), &json!({"message": "any words"})), other);

@@ -10,7 +10,7 @@ use super::{
         table::{Field, Style},
     },
 };
-use crate::{BatchClient, Failure, failure::print};
+use crate::{BatchClient, Failure, Refusal, failure::print};
 use batch_api::{
     accounting::{UsageGap, UsageSum},
     listing::Amounts,
@@ -161,9 +161,9 @@ pub(crate) async fn sreport(arguments: &[String]) -> Result<i32, Failure> {
     let table = options.style.table(FIELDS, &format)?;
     let client = BatchClient::from_environment()?;
     let sums = groups::of(&request, &client.policy().await?.policy, &usage(&client, &request).await?, resources[0].1);
-    for gap in gaps(&client, &request).await? {
-        let [from, to] = [gap.from_ms, gap.to_ms].map(|at| moment(Some(at), "Unknown"));
-        eprintln!("sreport: warning: from {from} to {to}, {}", gap.why);
+    let gaps = client.ask_below("accounting", Method::GET, &["gaps"], &period_query(&request), None).await;
+    for warning in warnings(gaps) {
+        eprintln!("sreport: warning: {warning}");
     }
     let needs_agents = options.time.3 || request.report == Report::Utilization;
     let agents = if needs_agents { client.nodes().await? } else { Vec::new() };
@@ -190,11 +190,17 @@ fn period_query(request: &Request) -> [(&'static str, String); 2] {
     [("from_ms", request.period.start.to_string()), ("to_ms", request.period.end.to_string())]
 }
 
-async fn gaps(client: &BatchClient, request: &Request) -> Result<Vec<UsageGap>, Failure> {
-    match client.ask_below("accounting", Method::GET, &["gaps"], &period_query(request), None).await {
+/// The warnings for an answer about the gaps of the report. A refusal does not make the sums wrong.
+fn warnings(gaps: Result<Vec<UsageGap>, Refusal>) -> Vec<String> {
+    let describe = |gap: UsageGap| {
+        let [from, to] = [gap.from_ms, gap.to_ms].map(|at| moment(Some(at), "Unknown"));
+        format!("from {from} to {to}, {}", gap.why)
+    };
+    match gaps {
+        Ok(gaps) => gaps.into_iter().map(describe).collect(),
         // A batch framework of 0.5 records no gaps.
-        Err(refusal) if refusal.lacks_route() => Ok(Vec::new()),
-        answer => Ok(answer?),
+        Err(refusal) if refusal.lacks_route() => Vec::new(),
+        Err(refusal) => vec![format!("cannot check whether usage is missing in this period: {refusal}")],
     }
 }
 
@@ -204,5 +210,18 @@ async fn usage(client: &BatchClient, request: &Request) -> Result<Vec<UsageSum>,
             Err(Failure::Other("the server has no accounting; upgrade it".to_owned()))
         }
         answer => Ok(answer?),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proto_types::refusal_code::RefusalCode;
+
+    #[test]
+    fn a_refusal_of_the_gaps_is_only_a_warning() {
+        let refused = |code| warnings(Err(Refusal::new(code, "no")));
+        assert_eq!(refused(RefusalCode::Forbidden), ["cannot check whether usage is missing in this period: no"]);
+        assert!(refused(RefusalCode::NotFound).is_empty());
     }
 }
