@@ -42,17 +42,11 @@ impl RunSpec {
         }
     }
 
-    /// Whether the two differ in nothing but their versions and their number of instances.
+    /// Whether the two differ in nothing but their versions, their number of instances, and who chose their user.
     pub(crate) fn runs_the_same_as(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::App(one), Self::App(other)) => {
-                let AppDefinition { version, version_info, .. } = **other;
-                AppDefinition { version, version_info, ..one.scaled_like(other) } == **other
-            }
-            (Self::Pod(one), Self::Pod(other)) => {
-                let PodDefinition { instances, version, version_info, .. } = **other;
-                PodDefinition { instances, version, version_info, ..PodDefinition::clone(one) } == **other
-            }
+            (Self::App(one), Self::App(other)) => one.runs_the_same_as(other),
+            (Self::Pod(one), Self::Pod(other)) => one.runs_the_same_as(other),
             _ => false,
         }
     }

@@ -34,8 +34,8 @@ pub struct AppDefinition {
     pub labels: Labels,
     /// As whom instances run; none: the framework's user.
     pub user: Option<String>,
-    /// Whether a client has chosen `user`, and not the server. It only changes together with `user`.
-    pub names_user: bool,
+    /// Whether a client has chosen `user`, and not the server. A change of this alone keeps the version.
+    pub is_user_named: bool,
     /// The role whose resources are used; none: the framework's.
     pub role: Option<String>,
     /// What instances run in; none: a process of the agent.
@@ -127,7 +127,7 @@ impl AppDefinition {
             env: BTreeMap::new(),
             labels: Labels::new(),
             user: None,
-            names_user: false,
+            is_user_named: false,
             role: None,
             container: None,
             networks: vec![Network::Host],

@@ -19,20 +19,20 @@ struct User<'a> {
 impl<'a> User<'a> {
     fn of(spec: &'a RunSpec) -> Self {
         match spec {
-            RunSpec::App(app) => Self { name: app.user.as_deref(), is_named: app.names_user },
-            RunSpec::Pod(pod) => Self { name: pod.user.as_deref(), is_named: pod.names_user },
+            RunSpec::App(app) => Self { name: app.user.as_deref(), is_named: app.is_user_named },
+            RunSpec::Pod(pod) => Self { name: pod.user.as_deref(), is_named: pod.is_user_named },
         }
     }
 
     fn put_into(self, spec: &RunSpec) -> RunSpec {
         let user = self.name.map(str::to_owned);
-        let names_user = self.is_named;
+        let is_user_named = self.is_named;
         match spec {
             RunSpec::App(app) => {
-                RunSpec::App(Arc::new(AppDefinition { user, names_user, ..AppDefinition::clone(app) }))
+                RunSpec::App(Arc::new(AppDefinition { user, is_user_named, ..AppDefinition::clone(app) }))
             }
             RunSpec::Pod(pod) => {
-                RunSpec::Pod(Arc::new(PodDefinition { user, names_user, ..PodDefinition::clone(pod) }))
+                RunSpec::Pod(Arc::new(PodDefinition { user, is_user_named, ..PodDefinition::clone(pod) }))
             }
         }
     }
@@ -51,12 +51,12 @@ pub(super) fn assign(before: &Root, after: &mut Root, version: Timestamp, defaul
 
 fn choose<'a>(spec: &'a RunSpec, old: Option<&'a RunSpec>, default: Option<&'a str>) -> User<'a> {
     let sent = User::of(spec);
-    let wanted = if sent.name.is_some() { sent } else { User { name: default, is_named: false } };
-    let Some(old) = old else { return wanted };
-    // Marathon's clients send back what they have read, which does not make the user their choice.
-    let is_same = wanted.name == User::of(old).name;
-    let is_kept = sent.name.is_none() && default.is_some_and(|default| keeps_earlier_default(spec, old, default));
-    if is_same || is_kept { User::of(old) } else { wanted }
+    if sent.name.is_some() {
+        // Marathon's clients send back what they have read, which does not make the user their choice.
+        return old.map(User::of).filter(|earlier| earlier.name == sent.name).unwrap_or(sent);
+    }
+    let kept = old.filter(|old| default.is_some_and(|default| keeps_earlier_default(spec, old, default)));
+    kept.map_or(User { name: default, is_named: false }, User::of)
 }
 
 /// Whether a definition without a user keeps the one that the server gave it earlier, unless that is root:

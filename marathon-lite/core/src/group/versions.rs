@@ -21,11 +21,11 @@ pub(super) fn bump(before: &Root, after: &mut Root, version: Timestamp) {
         let Some(app) = change.after else { continue };
         let app = match &change.before {
             Some(old) if is_marked(&app, version) && app.version != old.version => app,
-            Some(old) if equal_but_versions(&app, old) => Arc::clone(old),
+            Some(old) if keeps_version(&app, old) && app.is_user_named == old.is_user_named => Arc::clone(old),
+            Some(old) if keeps_version(&app, old) => with_version(&app, old.version, old.version_info),
             Some(old) => {
-                let scaled = app.scaled_like(old);
                 let last_config_change_at =
-                    if equal_but_versions(&scaled, old) { old.version_info.last_config_change_at } else { version };
+                    if app.runs_the_same_as(old) { old.version_info.last_config_change_at } else { version };
                 with_version(&app, version, VersionInfo { last_scaling_at: version, last_config_change_at })
             }
             None => {
@@ -46,9 +46,9 @@ fn is_marked(app: &AppDefinition, version: Timestamp) -> bool {
     app.version == version && app.version_info.last_config_change_at == version
 }
 
-fn equal_but_versions(app: &AppDefinition, old: &AppDefinition) -> bool {
-    let same = AppDefinition { version: old.version, version_info: old.version_info, ..app.clone() };
-    same == *old
+/// Whether clients see no change. They cannot see who chose the user.
+fn keeps_version(app: &AppDefinition, old: &AppDefinition) -> bool {
+    app.instances == old.instances && app.autoscale == old.autoscale && app.runs_the_same_as(old)
 }
 
 fn with_version(app: &AppDefinition, version: Timestamp, version_info: VersionInfo) -> Arc<AppDefinition> {

@@ -18,8 +18,8 @@ pub struct PodDefinition {
     pub labels: Labels,
     /// As whom its containers run, where they say nothing else.
     pub user: Option<String>,
-    /// Whether a client has chosen `user`, and not the server. It only changes together with `user`.
-    pub names_user: bool,
+    /// Whether a client has chosen `user`, and not the server. A change of this alone keeps the version.
+    pub is_user_named: bool,
     pub environment: BTreeMap<String, EnvironmentValue>,
     /// At least one.
     pub containers: Vec<PodContainer>,
@@ -128,10 +128,20 @@ impl PodDefinition {
         if same == **before {
             return Arc::clone(before);
         }
-        let only_scaled = Self { instances: before.instances, ..same } == **before;
+        let runs_the_same = self.runs_the_same_as(before);
+        // Clients cannot see who chose the user, so that makes no new version.
+        if runs_the_same && self.instances == before.instances {
+            return Arc::new(same);
+        }
         let kept = before.version_info.last_config_change_at;
-        let last_config_change_at = if only_scaled { kept } else { version };
+        let last_config_change_at = if runs_the_same { kept } else { version };
         with(VersionInfo { last_scaling_at: version, last_config_change_at })
+    }
+
+    /// Whether the two differ in nothing but their versions, their number of instances, and who chose their user.
+    pub(crate) fn runs_the_same_as(&self, other: &Self) -> bool {
+        let Self { instances, version, version_info, is_user_named, .. } = *other;
+        Self { instances, version, version_info, is_user_named, ..self.clone() } == *other
     }
 
     /// Whether instances are in the agent's own network.

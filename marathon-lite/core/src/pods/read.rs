@@ -88,7 +88,7 @@ pub fn read(item: &Item<'_>, known: Option<&PathId>, capabilities: &Capabilities
     let pod = PodDefinition {
         default_drain: capabilities.drain,
         labels: check_host::with_pod_label(&fields, placement_strategy::pod_labels(&fields)),
-        names_user: user.is_some(),
+        is_user_named: user.is_some(),
         user,
         environment: fields.read("environment", read_container::environment).unwrap_or_default(),
         containers: containers.unwrap_or_default(),

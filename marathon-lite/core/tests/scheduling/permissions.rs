@@ -243,6 +243,43 @@ fn a_named_user_leaves_with_its_line_in_the_file() {
 }
 
 #[test]
+fn a_named_user_becomes_the_default_of_the_same_name_without_a_restart() {
+    let mut world = world();
+    world.caller = Some(user("joe", "administrator"));
+    users_after_applying(&mut world, &json!({"user": "joe"}));
+    let versions = |world: &World| {
+        let root = world.view().root;
+        (root.app(&path("/shop/new")).unwrap().version, root.pod(&path("/shop/pod")).unwrap().version)
+    };
+    let first = versions(&world);
+    for name in ["joe", "ann"] {
+        world.caller = Some(user(name, "administrator"));
+        let body = json!({"apps": [app("/shop/new")], "pods": [pod("/shop/pod")]});
+        let planned = world.command(Command::Edit { edit: Edit::Apply(body), force: Force::Never, dry_run: true });
+        assert!(matches!(planned, Ok(Answer::Planned(plan)) if plan.steps.is_empty()), "{name}");
+        assert_eq!(users_after_applying(&mut world, &json!({})), ["joe"; 2], "{name}");
+        assert_eq!(versions(&world), first, "{name}");
+    }
+}
+
+#[test]
+fn a_release_goes_on_if_its_named_user_becomes_the_default_meanwhile() {
+    let mut world = world();
+    world.caller = Some(user("joe", "administrator"));
+    for fields in [json!({"user": "joe"}), json!({})] {
+        let body = json!({"apps": [with(app("/shop/web"), fields)]});
+        world.command(Command::Edit { edit: Edit::Apply(body), force: Force::Never, dry_run: false }).unwrap();
+        assert_eq!(world.view().deployments.len(), 1);
+    }
+    world.crash();
+    world.pass(60);
+    assert!(world.view().deployments.is_empty());
+    let root = world.view().root;
+    let web = root.app(&path("/shop/web")).unwrap();
+    assert_eq!((web.user.as_deref(), web.is_user_named), (Some("joe"), false));
+}
+
+#[test]
 fn a_default_user_from_before_the_separation_stays_also_if_a_client_sends_it_back() {
     let mut world = world();
     world.caller = Some(user("joe", "administrator"));

@@ -67,9 +67,11 @@ impl Autoscale {
 }
 
 impl AppDefinition {
-    /// The same app with the number of instances and the bounds of another. These change without a restart.
-    pub(crate) fn scaled_like(&self, other: &Self) -> Self {
-        Self { instances: other.instances, autoscale: other.autoscale.clone(), ..self.clone() }
+    /// Whether the two differ in nothing but their versions, their scaling, and who chose their user.
+    pub(crate) fn runs_the_same_as(&self, other: &Self) -> bool {
+        let Self { instances, version, version_info, is_user_named, .. } = *other;
+        let autoscale = other.autoscale.clone();
+        Self { instances, autoscale, version, version_info, is_user_named, ..self.clone() } == *other
     }
 
     /// The reason to refuse this number of instances, if the server chooses it.

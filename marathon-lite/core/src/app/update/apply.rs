@@ -65,7 +65,7 @@ fn apply_command(mut update: AppUpdate, app: &mut AppDefinition) -> AppUpdate {
     set(&mut app.fetch, update.fetch.take());
     set(&mut app.run_once, update.run_once.take());
     set(&mut app.balanced_drain, update.balanced_drain.take());
-    app.names_user |= update.user.is_some();
+    app.is_user_named |= update.user.is_some();
     app.user = update.user.take().or(app.user.take());
     app.tty = update.tty.take().or(app.tty);
     update

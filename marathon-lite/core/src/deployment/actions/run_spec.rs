@@ -1,27 +1,11 @@
 //! Tells whether an app or pod was reconfigured, and whether its instances count as healthy and ready.
 
-use crate::{app::AppDefinition, instances::Instance, pods::PodDefinition, run_spec::RunSpec};
+use crate::{instances::Instance, run_spec::RunSpec};
 
 impl RunSpec {
     /// Whether anything but the number of instances differs from an earlier version; a restart says so by its version.
     pub(crate) fn is_reconfigured(&self, before: &Self) -> bool {
-        if self.config_version() != before.config_version() {
-            return true;
-        }
-        match (self, before) {
-            (Self::App(after), Self::App(before)) => {
-                let version = before.version;
-                let version_info = before.version_info;
-                AppDefinition { version, version_info, ..after.scaled_like(before) } != **before
-            }
-            (Self::Pod(after), Self::Pod(before)) => {
-                let instances = before.instances;
-                let version = before.version;
-                let version_info = before.version_info;
-                PodDefinition { instances, version, version_info, ..PodDefinition::clone(after) } != **before
-            }
-            _ => true,
-        }
+        self.config_version() != before.config_version() || !self.runs_the_same_as(before)
     }
 
     /// Whether all that is known of an instance's health is good, and all that should be known is.

@@ -113,7 +113,7 @@ impl Marathon {
     }
 }
 
-impl<T> Kind<T> {
+impl<T: PartialEq> Kind<T> {
     fn put(
         &self,
         change: &Changed<T>,
@@ -136,7 +136,7 @@ impl<T> Kind<T> {
         for one in change.before.iter().chain([after]) {
             let version = (self.version)(one);
             needed.push(version);
-            if versions.insert(version, Arc::clone(one)).is_none() {
+            if versions.insert(version, Arc::clone(one)).is_none_or(|stored| stored != *one) {
                 let bytes = if Arc::ptr_eq(one, after) { bytes.clone() } else { (self.bytes)(one) };
                 outbox.put(&(self.key_of_version)(id.clone(), version), bytes);
             }

@@ -10,7 +10,7 @@ use crate::{
 use serde_json::{Value, json};
 
 /// Clients never see this field. Before 0.6, it was not recorded, so such a user counts as the server's choice.
-const NAMES_USER: &str = "namesUser";
+const IS_USER_NAMED: &str = "namesUser";
 
 pub(crate) fn app(app: &AppDefinition) -> Vec<u8> {
     bytes(&app_value(app))
@@ -37,12 +37,12 @@ pub(crate) fn read_group(bytes: &[u8]) -> Read<Group> {
 }
 
 pub(super) fn app_value(app: &AppDefinition) -> Value {
-    with_names_user(Value::Object(app.render()), app.names_user)
+    with_user_named(Value::Object(app.render()), app.is_user_named)
 }
 
 pub(super) fn app_of(value: &Value, capabilities: &Capabilities) -> Read<AppDefinition> {
     let app = app::restore(value, capabilities).map_err(Malformed::Definition)?;
-    Ok(AppDefinition { names_user: names_user_of(value)?, ..app })
+    Ok(AppDefinition { is_user_named: is_user_named_in(value)?, ..app })
 }
 
 /// A pod does not show when what of it changed, so that stands beside it.
@@ -53,7 +53,7 @@ pub(super) fn pod_value(pod: &PodDefinition) -> Value {
         "lastScalingAt": info.last_scaling_at.millis(),
         "lastConfigChangeAt": info.last_config_change_at.millis(),
     });
-    with_names_user(value, pod.names_user)
+    with_user_named(value, pod.is_user_named)
 }
 
 pub(super) fn pod_of(value: &Value, capabilities: &Capabilities) -> Read<PodDefinition> {
@@ -63,18 +63,18 @@ pub(super) fn pod_of(value: &Value, capabilities: &Capabilities) -> Read<PodDefi
         last_scaling_at: stored.need("lastScalingAt", moment)?,
         last_config_change_at: stored.need("lastConfigChangeAt", moment)?,
     };
-    Ok(PodDefinition { version_info, names_user: names_user_of(value)?, ..pod })
+    Ok(PodDefinition { version_info, is_user_named: is_user_named_in(value)?, ..pod })
 }
 
-fn with_names_user(mut value: Value, names_user: bool) -> Value {
-    if names_user {
-        value[NAMES_USER] = true.into();
+fn with_user_named(mut value: Value, is_user_named: bool) -> Value {
+    if is_user_named {
+        value[IS_USER_NAMED] = true.into();
     }
     value
 }
 
-fn names_user_of(value: &Value) -> Read<bool> {
-    Ok(Stored::of(value)?.may(NAMES_USER, Value::as_bool)?.unwrap_or(false))
+fn is_user_named_in(value: &Value) -> Read<bool> {
+    Ok(Stored::of(value)?.may(IS_USER_NAMED, Value::as_bool)?.unwrap_or(false))
 }
 
 pub(super) fn group_value(group: &Group) -> Value {
