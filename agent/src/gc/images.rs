@@ -31,8 +31,8 @@ pub(crate) struct Images {
     pub(crate) policy: Policy,
 }
 
-/// An image that could not be removed lately.
-struct Stay {
+/// A recent attempt to remove an image, which has failed.
+struct FailedRemoval {
     tried: Instant,
     /// Why an image stays that nothing needs.
     error: Option<String>,
@@ -47,8 +47,8 @@ pub(crate) struct Unremoved {
 }
 
 impl Unremoved {
-    fn among(stayed: &BTreeMap<String, Stay>) -> Option<Self> {
-        let mut errors = stayed.values().filter_map(|stay| stay.error.as_ref());
+    fn among(failures: &BTreeMap<String, FailedRemoval>) -> Option<Self> {
+        let mut errors = failures.values().filter_map(|failure| failure.error.as_ref());
         let example = errors.next()?.clone();
         Some(Self { count: 1 + errors.count(), example })
     }
@@ -57,20 +57,20 @@ impl Unremoved {
 impl Images {
     /// Looks after each check of the engine, and reports the images that it cannot remove.
     pub(crate) async fn run(self, mut state: watch::Receiver<EngineState>, report: watch::Sender<Option<Unremoved>>) {
-        let mut stayed = BTreeMap::new();
+        let mut failures = BTreeMap::new();
         let mut refreshed = Instant::now();
         while state.changed().await.is_ok() {
             let directory = state.borrow_and_update().description().map(|engine| engine.image_directory.clone());
             let Some(directory) = directory else { continue };
-            stayed.retain(|_, stay: &mut Stay| stay.tried.elapsed() < RETRY_AFTER);
+            failures.retain(|_, failure: &mut FailedRemoval| failure.tried.elapsed() < RETRY_AFTER);
             if self.lacks_room(&directory).await {
-                Box::pin(self.collect(&directory, &mut stayed)).await;
+                Box::pin(self.collect(&directory, &mut failures)).await;
             } else if refreshed.elapsed() >= self.policy.interval {
                 // The time for which an app's images are kept runs from the end of its last task.
                 refreshed = Instant::now();
                 self.kept_digests().await;
             }
-            report.send_replace(Unremoved::among(&stayed));
+            report.send_replace(Unremoved::among(&failures));
         }
     }
 
@@ -93,19 +93,19 @@ impl Images {
         spawn_blocking(move || kept_digests(&layout, &apps, keep)).await.ok()
     }
 
-    /// The keys of `stayed` are the ids of images.
-    async fn collect(&self, directory: &Path, stayed: &mut BTreeMap<String, Stay>) {
+    /// The keys of `failures` are the ids of images.
+    async fn collect(&self, directory: &Path, failures: &mut BTreeMap<String, FailedRemoval>) {
         let layout = self.layout.clone();
         let mut images = spawn_blocking(move || PulledImage::list(&layout)).await.unwrap_or_default();
         let Some(kept) = self.kept_digests().await else { return };
-        images.retain(|image| !kept.contains(&image.digest) && !stayed.contains_key(&image.id));
+        images.retain(|image| !kept.contains(&image.digest) && !failures.contains_key(&image.id));
         if images.is_empty() {
             return;
         }
         let Ok(in_use) = self.engine.images_in_use().await else { return };
         for image in images.iter().filter(|image| !in_use.contains(&image.id) && !self.is_starting(image)) {
-            if let Err(stay) = self.remove(image).await {
-                stayed.insert(image.id.clone(), stay);
+            if let Err(failure) = self.remove(image).await {
+                failures.insert(image.id.clone(), failure);
             } else if !self.lacks_room(directory).await {
                 return;
             }
@@ -120,14 +120,14 @@ impl Images {
         starting.filter_map(|task| task.info.as_ref()?.image_name()).any(|name| name == image.name)
     }
 
-    async fn remove(&self, image: &PulledImage) -> Result<(), Stay> {
+    async fn remove(&self, image: &PulledImage) -> Result<(), FailedRemoval> {
         match self.engine.remove_image(image).await {
             Ok(Removal::Removed) => info!(image = image.name, id = image.id, "removed an unused image to make room"),
             Ok(Removal::Absent) => {}
-            Ok(Removal::Needed) => return Err(Stay { tried: Instant::now(), error: None }),
+            Ok(Removal::Needed) => return Err(FailedRemoval { tried: Instant::now(), error: None }),
             Err(error) => {
                 warn!(image = image.name, %error, "an unused image stays");
-                return Err(Stay { tried: Instant::now(), error: Some(error.to_string()) });
+                return Err(FailedRemoval { tried: Instant::now(), error: Some(error.to_string()) });
             }
         }
         image.forget(&self.layout);

@@ -159,8 +159,20 @@ pub(crate) fn supply(term: &Arc<Term>) {
     tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(keep_supplying(Arc::clone(term)))));
 }
 
+/// The parts of the work whose change the core gets at once.
+#[derive(Default, PartialEq, Eq)]
+struct Summary {
+    held: BTreeMap<String, [u64; 3]>,
+    /// The number of owners with usage in the current period.
+    owners: usize,
+    /// The end of the last ended period, in milliseconds since 1970.
+    ended_ms: u64,
+    /// The epoch of the master that measures.
+    epoch: u64,
+}
+
 async fn keep_supplying(term: Arc<Term>) {
-    let mut told = (BTreeMap::new(), 0, 0, 0);
+    let mut told = Summary::default();
     let mut told_at = Instant::now();
     loop {
         let (work, ended_ms) = term.other_work.read().await;
@@ -168,9 +180,14 @@ async fn keep_supplying(term: Arc<Term>) {
         if term.accounting.is_none() {
             term.other_work.bill(&term, term.other_work.unbilled()).await;
         }
-        let news = (work.held.clone(), work.current.used.len(), ended_ms, work.measurement.epoch);
-        if news != told || told_at.elapsed() >= REFRESH {
-            told = news;
+        let summary = Summary {
+            held: work.held.clone(),
+            owners: work.current.used.len(),
+            ended_ms,
+            epoch: work.measurement.epoch,
+        };
+        if summary != told || told_at.elapsed() >= REFRESH {
+            told = summary;
             told_at = Instant::now();
             term.inbox().put(Message::Input(Input::OtherWork(work))).await;
         }
