@@ -31,6 +31,8 @@ enum Kind {
     New,
     /// Its instances stay, or some of them.
     Scaled,
+    /// The definition and its version stay. The server only records a fact, such as that the user is no longer named.
+    Updated,
     /// The definition stays, as in a rollback to the earlier image of a tag.
     Restarted,
     /// Its instances are replaced.
@@ -70,6 +72,7 @@ impl Change {
         let (kind, details) = match (&planned.before, &planned.after) {
             (None, _) => (Kind::New, Vec::from_iter(planned.definition_after().ok().flatten().as_ref().map(instances))),
             (_, None) => (Kind::Removed, Vec::new()),
+            (Some(before), Some(after)) if before == after => (Kind::Updated, vec!["no instance restarts".to_owned()]),
             (Some(before), Some(after)) => {
                 let details = differences(before, after);
                 let kind = if what != plans::Kind::Group && details.is_empty() {
@@ -99,6 +102,7 @@ impl Kind {
         match self {
             Self::New => "new",
             Self::Scaled => "scaled",
+            Self::Updated => "updated",
             Self::Restarted => "restarted",
             Self::Changed => "changed",
             Self::Removed => "removed",
@@ -161,5 +165,12 @@ mod tests {
         let [before, after] = ["1", "2"].map(|version| json!({"id": "/web", "version": version}));
         let planned = json!([{"app": "/web", "before": before, "after": after}]);
         assert_eq!(lines(planned), ["app /web is restarted"]);
+    }
+
+    #[test]
+    fn a_change_within_the_same_version_is_no_restart() {
+        let app = json!({"id": "/web", "version": "1"});
+        let planned = json!([{"app": "/web", "before": app, "after": app}]);
+        assert_eq!(lines(planned), ["app /web is updated: no instance restarts"]);
     }
 }
