@@ -27,6 +27,9 @@ const CONTAINER_BYTES: u64 = 1024;
 /// How long a request waits for the master's explanation, or for its list of agents.
 const MASTER_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// How long `proffer backup release` waits for the engines that are connecting.
+const RELEASE_GRACE: Duration = Duration::from_secs(10);
+
 pub(crate) struct Term {
     /// The view, and the ways to the driver and the master.
     pub(crate) common: framework_durable::Term<View, Message>,
@@ -143,9 +146,15 @@ pub(crate) fn described_agent(record: AgentRecord) -> Option<(AgentId, AgentInfo
     Some((AgentId::new(record.id).ok()?, record.info?.try_into().ok()?))
 }
 
-/// The front does not wait for an operator after a restore, because the engines tell it which containers exist.
+/// The front only needs this after a restore if an engine never reports.
 impl Release for Term {
     async fn release(&self) -> Result<Option<Problem>, RequestError> {
-        Ok(None)
+        if self.view().restore_problem().is_some() {
+            // An early release must not give up the engines that are about to report. It also works without any engine.
+            drop(timeout(RELEASE_GRACE, Box::pin(self.await_engines())).await);
+        }
+        let problem = self.view().restore_problem();
+        drop(self.request(|answer| Message::Command { command: Command::Release, answer }).await?);
+        Ok(problem)
     }
 }

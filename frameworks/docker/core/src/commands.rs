@@ -4,6 +4,7 @@ use crate::{
     Action, Answer, ClaimState, Command, Container, ContainerState, Key, Pool, Refusal, RequestId,
     containers::{SETTLE, START_WITHIN},
     names,
+    restore::News,
     store::Object,
     view::keys_under,
 };
@@ -98,6 +99,7 @@ impl Pool {
                 return self.create_volume(owner, &name, is_shared, body).map(Answer::Volume).map(Some);
             }
             Command::RemoveVolume(name) => self.remove_volume(name),
+            Command::Release => self.update_wait(News::Released),
             Command::SetTag { name, before, after } => self.set_tag(name, before.as_deref(), after)?,
         }
         Ok(Some(Answer::Done))

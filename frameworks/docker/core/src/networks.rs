@@ -148,7 +148,11 @@ impl Pool {
             None => (None, reference),
         };
         let name = if name.is_empty() { self.ids.digits(64) } else { name.to_owned() };
-        let Some(volume) = self.own_volume(&owner, &name)? else {
+        let existing = self.own_volume(&owner, &name)?;
+        if !is_shared && agent.is_none() {
+            self.view.check_volume_is_located(&name)?;
+        }
+        let Some(volume) = existing else {
             check_size("volume", &body, self.view.volumes.len())?;
             return Ok(self.put_volume(Volume {
                 name,
@@ -158,12 +162,16 @@ impl Pool {
                 body,
                 agent,
                 earlier_agents: BTreeSet::new(),
+                is_missing: false,
             }));
         };
         let volume = self.note_writable(volume, &body);
         match (&volume.agent, agent) {
-            (Some(there), Some(wanted)) if *there != wanted => {
+            (Some(there), Some(wanted)) if *there != wanted && !volume.is_missing => {
                 Err(Refusal::Conflict(format!("volume {name} already exists on {}", self.view.hostname(there))))
+            }
+            (_, Some(wanted)) if volume.is_missing => {
+                Ok(self.put_volume(Volume { agent: Some(wanted), is_missing: false, ..Volume::clone(&volume) }))
             }
             (_, Some(wanted)) => Ok(self.pin_volume(volume, &wanted)),
             (_, None) => Ok(volume),
@@ -214,15 +222,17 @@ impl Pool {
                 body: serde_json::json!({"Name": name}),
                 agent: Some(agent.clone()),
                 earlier_agents: BTreeSet::new(),
+                is_missing: false,
             }),
         }
     }
 
+    /// Records that this agent has the volume, unless the record names another agent.
     pub(crate) fn pin_volume(&mut self, volume: Arc<Volume>, agent: &AgentId) -> Arc<Volume> {
-        if volume.is_shared || volume.agent.is_some() {
+        if volume.is_shared || volume.agent.as_ref().is_some_and(|pinned| pinned != agent || !volume.is_missing) {
             return volume;
         }
-        self.put_volume(Volume { agent: Some(agent.clone()), ..Volume::clone(&volume) })
+        self.put_volume(Volume { agent: Some(agent.clone()), is_missing: false, ..Volume::clone(&volume) })
     }
 
     pub(crate) fn put_volume(&mut self, volume: Volume) -> Arc<Volume> {

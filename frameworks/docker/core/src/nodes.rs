@@ -5,7 +5,7 @@
 
 use crate::{
     Answer, Engine, Network, Node, NodeReport, NodeState, Pool, RequestId, claims::backoff, protocol::API_VERSION_MAX,
-    store::Object, view::has_engine_attribute,
+    restore::News, store::Object, view::has_engine_attribute,
 };
 use proto_types::{AgentId, AgentInfo, TaskId, time::Monotonic};
 use std::{
@@ -75,9 +75,6 @@ impl Pool {
         Arc::make_mut(self.view.nodes.entry(agent.clone()).or_insert_with(|| {
             self.executors.absent.insert(agent.clone(), Absence::new(now.monotonic));
             self.unsaved.later(Object::Node(agent.clone()));
-            if self.view.awaits_agents {
-                self.view.unreported.insert(agent.clone());
-            }
             Arc::new(Node {
                 id: agent.clone(),
                 hostname: agent.to_string(),
@@ -127,7 +124,8 @@ impl Pool {
             NodeReport::EngineUp { engine, containers } => {
                 self.set_node_state(agent, NodeState::Ready);
                 self.on_all_containers(agent, containers);
-                self.stop_awaiting_report(agent);
+                self.mark_missing_volumes(agent);
+                self.update_wait(News::Settled(agent));
                 self.set_engine(agent, engine);
             }
             NodeReport::EngineChanged(engine) if is_reporting => self.set_engine(agent, engine),
@@ -250,7 +248,7 @@ impl Pool {
         let has_engine = self.view.engines().next().is_some();
         let (expected, until) = &self.executors.expected;
         let awaits_offer = now < *until && expected.iter().any(|agent| !self.view.nodes.contains_key(agent));
-        let awaits_list = is_starting && self.view.awaits_agents;
+        let awaits_list = is_starting && self.view.awaits_agents();
         let is_complete =
             has_engine && !awaits_offer && !awaits_list && !self.executors.absent.iter().any(is_connecting);
         let is_due = |(_, since): &mut (RequestId, Monotonic)| is_complete || now >= *since + FIRST_ENGINE_WITHIN;
@@ -266,7 +264,7 @@ impl Pool {
         for (agent, absence) in &mut self.executors.absent {
             let Some(node) = self.view.nodes.get(agent) else { continue };
             let lasted = now.since(absence.since);
-            let is_empty = node.containers == 0 && !self.view.unreported.contains(agent);
+            let is_empty = node.containers == 0 && !self.view.restore.awaits(agent);
             match node.state {
                 NodeState::Away(_) if lasted >= if is_empty { FORGET_AFTER.0 } else { FORGET_AFTER.1 } => {
                     lost.push(agent.clone());
@@ -302,7 +300,7 @@ impl Pool {
 
     /// If the agent returns after all under the same id, its containers are found by their labels.
     fn lose_containers(&mut self, agent: &AgentId) {
-        self.stop_awaiting_report(agent);
+        self.update_wait(News::Settled(agent));
         self.foreign_objects.remove(agent);
         self.remove_lost_containers(agent);
         for key in self.containers.on_agent(agent) {

@@ -7,6 +7,7 @@ use crate::{
     containers::Containers,
     nodes::Executors,
     placement::{Demands, Offers, Queue},
+    restore::News,
     secret::{Ids, Secret},
     store::Unsaved,
 };
@@ -33,6 +34,8 @@ pub struct Pool {
     pub(crate) executors: Executors,
     /// For each agent, the containers and volumes in its engine that belong to other agents.
     pub(crate) foreign_objects: BTreeMap<AgentId, Inventory>,
+    /// For each agent, the restored volumes that its inventory lacks. They are kept until its containers are listed.
+    pub(crate) unlisted_volumes: BTreeMap<AgentId, Vec<String>>,
     /// The hostname and name of each volume that its owner removed while its agent was gone. Such a volume must not
     /// return with its machine.
     pub(crate) discarded_volumes: BTreeSet<(String, String)>,
@@ -110,6 +113,7 @@ impl Pool {
             claims: Claims::default(),
             executors: Executors::default(),
             foreign_objects: BTreeMap::new(),
+            unlisted_volumes: BTreeMap::new(),
             discarded_volumes: BTreeSet::new(),
             queue: Queue::default(),
             offers: Offers::default(),
@@ -164,7 +168,7 @@ impl Pool {
 
     fn on_tick(&mut self) {
         self.retry_postponed();
-        self.check_unreported();
+        self.update_wait(News::Tick);
         self.check_nodes();
         self.check_tasks();
         self.check_queue();

@@ -48,7 +48,7 @@ impl View {
         let name = &node.hostname;
         let own = self.containers.values().filter(|found| found.agent == node.id).take(node.containers);
         let running = own.filter(|found| found.state.runs()).count();
-        let is_unreported = self.unreported.contains(&node.id);
+        let is_unreported = self.restore.awaits(&node.id);
         let title = match &node.state {
             NodeState::LeftOut(_) => format!("the Docker engine of {name} is left out"),
             NodeState::EngineDown(_) if self.expects_engine(node) => {
@@ -65,7 +65,8 @@ impl View {
         if is_unreported {
             reason.push_str(
                 " It may have containers and volumes that the restored backup lacks. So lists may be incomplete, and \
-                 new volumes and unknown names are refused until the agent is back or marked as gone.",
+                 new volumes and unknown names are refused until its engine reports. The release ends that wait and \
+                 stops nothing, but a volume that only this agent has may then start empty on another one.",
             );
         }
         Some(Problem {
@@ -75,7 +76,7 @@ impl View {
             subjects: vec![Subject::agent(&node.id, name)],
             title,
             reason,
-            remedy: "proffer agents".to_owned(),
+            remedy: if is_unreported { "proffer backup release" } else { "proffer agents" }.to_owned(),
         })
     }
 }

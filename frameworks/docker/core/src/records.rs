@@ -171,6 +171,9 @@ pub struct Volume {
     /// The ids of the agents from which a read-only copy has moved away. Their engines still have the volume.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub earlier_agents: BTreeSet<String>,
+    /// Whether its agent's engine lacked it after a restore, and nobody has used it there since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_missing: bool,
 }
 
 impl Volume {

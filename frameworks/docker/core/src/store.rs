@@ -48,6 +48,16 @@ struct StoredNode {
     /// Whether its engine has not listed its containers since a backup was restored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_unreported: bool,
+    /// When the front began to wait for that list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    restored_ms: Option<u64>,
+}
+
+/// What can only be used once all objects are read.
+#[derive(Default)]
+struct Deferred {
+    containers: Vec<Container>,
+    unreported: Vec<(AgentId, Option<Wall>)>,
 }
 
 impl Unsaved {
@@ -69,39 +79,41 @@ impl Pool {
         now: Now,
     ) -> Result<Self, Unreadable> {
         let mut pool = Self::new(config, now);
-        let mut containers = Vec::new();
+        let mut deferred = Deferred::default();
         let mut is_restored = false;
         for (key, bytes) in objects {
             let key = key.as_ref();
             is_restored |= key == RESTORED_KEY;
-            pool.read(key, bytes.as_ref(), &mut containers).map_err(|why| Unreadable::new(&key, &why))?;
+            pool.read(key, bytes.as_ref(), &mut deferred).map_err(|why| Unreadable::new(&key, &why))?;
         }
-        containers.into_iter().for_each(|container| pool.recover_container(container));
+        deferred.containers.into_iter().for_each(|container| pool.recover_container(container));
         pool.unsaved = Unsaved::default();
         if is_restored {
             pool.mark_restored();
+        } else {
+            pool.recover_wait(deferred.unreported);
         }
         Ok(pool)
     }
 
-    fn read(&mut self, key: &str, bytes: &[u8], containers: &mut Vec<Container>) -> Result<(), Malformed> {
+    fn read(&mut self, key: &str, bytes: &[u8], deferred: &mut Deferred) -> Result<(), Malformed> {
         match key.split_once('/').unwrap_or((key, "")) {
             (FRAMEWORK, "") => self.view.framework = Some(FrameworkId::new(std::str::from_utf8(bytes)?)?),
             (POOL, "") => self.view.pool = std::str::from_utf8(bytes)?.to_owned(),
             (SECRET, "") => self.secret = Secret(std::str::from_utf8(bytes)?.to_owned()),
-            ("containers", _) => containers.push(from_slice(bytes)?),
+            ("containers", _) => deferred.containers.push(from_slice(bytes)?),
             ("networks", _) => drop(self.put_network(from_slice::<Network>(bytes)?)),
             ("volumes", _) => drop(self.put_volume(from_slice::<Volume>(bytes)?)),
             ("discarded", _) => drop(self.discarded_volumes.insert(from_slice(bytes)?)),
             ("tags", name) => drop(self.view.tags.insert(name.to_owned(), Arc::new(from_slice(bytes)?))),
             ("nodes", agent) => {
-                let StoredNode { hostname, joined_ms, is_unreported } = from_slice(bytes)?;
+                let StoredNode { hostname, joined_ms, is_unreported, restored_ms } = from_slice(bytes)?;
                 let agent = AgentId::new(agent)?;
                 let node = self.add_node(&agent);
                 node.hostname = hostname;
                 node.joined = Wall(joined_ms);
                 if is_unreported {
-                    self.view.unreported.insert(agent);
+                    deferred.unreported.push((agent, restored_ms.map(Wall)));
                 }
             }
             _ => {}
@@ -136,7 +148,8 @@ impl Pool {
                     let stored = view.nodes.get(&agent).map(|node| StoredNode {
                         hostname: node.hostname.clone(),
                         joined_ms: node.joined.0,
-                        is_unreported: view.unreported.contains(&agent),
+                        is_unreported: view.restore.awaits(&agent),
+                        restored_ms: view.restore.awaited_since(&agent).map(|since| since.0),
                     });
                     (format!("nodes/{agent}"), stored.as_ref().map(to_json))
                 }

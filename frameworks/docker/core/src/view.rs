@@ -1,7 +1,10 @@
 //! The read model of the front, and the lookups by name or id. A lookup that takes an owner only finds that user's
 //! objects.
 
-use crate::{Conditions, Container, Engine, Image, Key, Network, Refusal, Tag, Volume, protocol::API_VERSION_MAX};
+use crate::{
+    Conditions, Container, Engine, Image, Key, Network, Refusal, Tag, Volume, protocol::API_VERSION_MAX,
+    restore::Restore,
+};
 use imbl::{OrdMap, OrdSet};
 use proto_types::{AgentId, AgentInfo, FrameworkId, time::Wall};
 use std::sync::Arc;
@@ -28,10 +31,7 @@ pub struct View {
     /// The number of requests that wait for room.
     pub waiting: usize,
     pub(crate) pool: String,
-    /// Whether a backup was restored, and the master has not listed its agents since.
-    pub(crate) awaits_agents: bool,
-    /// The agents in `nodes` whose engines have not listed their containers since a backup was restored.
-    pub(crate) unreported: OrdSet<AgentId>,
+    pub(crate) restore: Restore,
     /// The containers by the ids that their engines gave them.
     pub(crate) keys_by_id: OrdMap<String, Key>,
     /// The containers by name. A name only has several if a release before 0.6 has stored them.
@@ -129,7 +129,7 @@ impl View {
     }
 
     pub(crate) fn expects_engine(&self, node: &Node) -> bool {
-        node.should_have_engine() || self.unreported.contains(&node.id)
+        node.should_have_engine() || self.restore.awaits(&node.id)
     }
 
     /// The value of the label [`docker_front_api::labels::POOL`]. It is empty until the first subscription.

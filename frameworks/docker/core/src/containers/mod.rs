@@ -104,6 +104,11 @@ impl Progress {
 }
 
 impl Containers {
+    /// Whether its agent has reported the container.
+    pub(crate) fn is_reported(&self, key: &Key) -> bool {
+        self.progress.get(key).is_some_and(|progress| progress.is_reported)
+    }
+
     pub(crate) fn on_agent(&self, agent: &AgentId) -> Vec<Key> {
         self.by_agent.get(agent).into_iter().flatten().cloned().collect()
     }

@@ -11,7 +11,7 @@ impl Pool {
         let others: Vec<_> = others.filter_map(|other| self.view.containers.get(other)).cloned().collect();
         let mut is_taken = self.queue.has_name(&container.name);
         for other in others {
-            if self.view.unreported.contains(&other.agent) {
+            if self.view.restore.awaits(&other.agent) {
                 // Its engine will report that it was removed or renamed since the backup.
                 self.give_free_name(&other);
             } else {

@@ -5,8 +5,9 @@ use crate::{
     placement::volume,
     world::{AGENT, World, container, refusal},
 };
-use docker_front_core::{Command, Container, Input, Placement, Pool};
+use docker_front_core::{Command, Container, FoundVolume, Input, Inventory, NodeReport, Placement, Pool};
 use durable_core::Machine;
+use serde_json::json;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 type Backup = BTreeMap<String, Vec<u8>>;
@@ -58,6 +59,7 @@ fn with_unknown_web() -> (World, Arc<Container>) {
 
 fn skip_days(world: &mut World, days: u64) {
     world.now.monotonic = world.now.monotonic + Duration::from_secs(days * 86_400);
+    world.now.wall.0 += days * 86_400_000;
     world.pass(1);
 }
 
@@ -98,6 +100,60 @@ fn an_agent_that_never_returns_is_given_up() {
         world.restart_front();
         assert_eq!(lookup(&world, "web"), "404 No such container: web");
     }
+}
+
+#[test]
+fn the_wait_ends_after_seven_days_in_any_state_and_with_any_leader() {
+    for is_away in [false, true] {
+        let (mut world, _) = with_unknown_web();
+        if !is_away {
+            world.agents[0].is_engine_up = false;
+            come_back(&mut world);
+        }
+        skip_days(&mut world, 6);
+        world.restart_front();
+        world.pass(1);
+        assert!(lookup(&world, "web").starts_with(CANNOT_TELL));
+        skip_days(&mut world, 1);
+        assert_eq!(lookup(&world, "web"), "404 No such container: web");
+    }
+}
+
+#[test]
+fn a_stored_wait_without_a_time_gets_one() {
+    let (mut world, _) = with_unknown_web();
+    world.store.insert("nodes/A1".to_owned(), br#"{"hostname":"node1","joined_ms":1,"is_unreported":true}"#.to_vec());
+    for days in [4, 3] {
+        world.restart_front();
+        assert!(lookup(&world, "web").starts_with(CANNOT_TELL));
+        skip_days(&mut world, days);
+    }
+    assert_eq!(lookup(&world, "web"), "404 No such container: web");
+}
+
+#[test]
+fn a_release_ends_the_wait_and_loses_nothing() {
+    let (mut world, web) = with_unknown_web();
+    assert_eq!(world.view().problems(world.now.wall)[0].remedy, "proffer backup release");
+    assert!(world.view().restore_problem().unwrap().reason.contains("a report from node1,"));
+    world.ask(Command::Release).unwrap();
+    world.restart_front();
+    assert_eq!(world.view().restore_problem(), None);
+    assert_eq!(lookup(&world, "web"), "404 No such container: web");
+    world.ask(volume("new", false)).unwrap();
+    come_back(&mut world);
+    assert!(world.view().container("ann", &web.name).unwrap().state.runs());
+}
+
+#[test]
+fn a_release_also_ends_the_wait_for_the_masters_list() {
+    let mut world = World::new();
+    world.store.insert(durable_core::RESTORED_KEY.to_owned(), b"1".to_vec());
+    world.pool = Pool::recover(world.config.clone(), &world.store, world.now).unwrap();
+    world.send(Command::Release);
+    assert!(!world.store.contains_key(durable_core::RESTORED_KEY));
+    world.restart_front();
+    assert_eq!(lookup(&world, "web"), "404 No such container: web");
 }
 
 #[test]
@@ -186,8 +242,9 @@ fn a_volume_only_starts_empty_on_request_while_an_agent_may_have_it() {
     let db = Placement { volumes: vec!["data".to_owned()], ..container("db", 100) };
     let wanted = "503 cannot tell where volume data is, because agent node1 has not reported";
     assert!(refusal(world.create(db.clone())).starts_with(wanted));
-    world.ask(volume("data", false)).unwrap();
-    assert!(refusal(world.create(db.clone())).starts_with(wanted));
+    assert!(refusal(world.ask(volume("data", false))).starts_with(wanted));
+    assert!(world.view().volumes.is_empty());
+    world.ask(volume("shared", true)).unwrap();
     world.ask(volume("node2/data", false)).unwrap();
     world.run(db);
 }
@@ -201,4 +258,83 @@ fn a_container_whose_creation_has_no_stored_result_is_not_missing() {
     leave(&mut world);
     world.restart_front();
     assert_eq!(lookup(&world, "web"), "503 agent node1 is away");
+}
+
+fn database() -> Placement {
+    Placement { volumes: vec!["data".to_owned()], ..container("db", 100) }
+}
+
+/// Restores a backup in which the container `db` uses the volume `data` of the first agent. No engine has reported yet.
+fn with_restored_volume(is_removed: bool) -> World {
+    let mut world = World::new();
+    let db = world.run(database());
+    assert_eq!(db.agent, world.agents[0].id);
+    let backup = back_up(&mut world);
+    if is_removed {
+        world.agent_of(&db).remove(&db.key.0);
+        world.settle();
+    }
+    world.store = backup;
+    world.store.insert(durable_core::RESTORED_KEY.to_owned(), b"1".to_vec());
+    world.restart_front();
+    world
+}
+
+/// An engine reports. If there is an owner, the engine has that user's volume `data`.
+fn report(world: &mut World, index: usize, owner: Option<&str>) {
+    let found = |owner: &str| FoundVolume {
+        name: "data".to_owned(),
+        owner: owner.to_owned(),
+        is_shared: false,
+        body: json!({}),
+    };
+    let inventory = Inventory { volumes: owner.into_iter().map(found).collect(), ..Inventory::default() };
+    world.input(Input::Node { agent: world.agents[index].id.clone(), report: NodeReport::Inventory(inventory) });
+    world.deliver_report(index);
+}
+
+/// The owner and the agent of the volume `data`.
+fn place_of_data(world: &World) -> String {
+    let view = world.view();
+    let volume = &view.volumes["data"];
+    format!("{} {}", volume.owner, volume.agent.as_ref().unwrap())
+}
+
+#[test]
+fn a_volume_that_was_created_again_is_found_on_its_new_agent() {
+    for (owner, order) in [("ann", [0, 1]), ("ann", [1, 0]), ("bob", [0, 1]), ("bob", [1, 0])] {
+        let mut world = with_restored_volume(true);
+        for index in order {
+            report(&mut world, index, (index == 1).then_some(owner));
+        }
+        assert_eq!(place_of_data(&world), format!("{owner} A2"), "{order:?}");
+    }
+}
+
+#[test]
+fn a_volume_that_its_agent_lacks_only_starts_empty_on_request() {
+    for is_requested in [false, true] {
+        let mut world = with_restored_volume(true);
+        report(&mut world, 0, None);
+        world.restart_front();
+        report(&mut world, 0, None);
+        let refused = refusal(world.view().check_volume_is_located("data"));
+        assert!(refused.starts_with("503 cannot tell where volume data is, because agent node2"), "{refused}");
+        if is_requested {
+            world.send(volume("node1/data", false));
+            world.view().check_volume_is_located("data").unwrap();
+        }
+        report(&mut world, 1, Some("ann"));
+        assert_eq!(place_of_data(&world), if is_requested { "ann A1" } else { "ann A2" });
+    }
+}
+
+#[test]
+fn a_volume_stays_with_an_agent_that_lists_or_uses_it() {
+    for is_listed in [false, true] {
+        let mut world = with_restored_volume(is_listed);
+        report(&mut world, 1, Some("ann"));
+        report(&mut world, 0, is_listed.then_some("ann"));
+        assert_eq!(place_of_data(&world), "ann A1");
+    }
 }
