@@ -14,7 +14,7 @@ use framework_durable::{backup::Release, proxy::RequestError};
 use membership::Member;
 use proffer_framework::operator::Operator;
 use proffer_proto::v1::{
-    AgentRecord, AgentState, ExplainSubjectRequest, explain_subject_request::Subject,
+    AgentDuty, AgentRecord, AgentState, ExplainSubjectRequest, explain_subject_request::Subject,
     operator_service_client::OperatorServiceClient,
 };
 use proto_types::{AgentId, AgentInfo, problem::Problem};
@@ -140,21 +140,34 @@ impl Term {
         let records = timeout(MASTER_TIMEOUT, self.operator.clone().agents()).await.into_iter().flatten().flatten();
         records.filter(|record| record.state() == AgentState::Connected).filter_map(described_agent).collect()
     }
+
+    /// The agents that are connected and active, so that nothing keeps a working engine from reporting.
+    async fn agents_in_service(&self) -> Result<Vec<AgentId>, RequestError> {
+        let Ok(Ok(mut records)) = timeout(MASTER_TIMEOUT, self.operator.clone().agents()).await else {
+            return Err(RequestError::unavailable("the master has not listed its agents; try again"));
+        };
+        records.retain(|record| record.state() == AgentState::Connected && record.duty() == AgentDuty::Active);
+        Ok(records.into_iter().filter_map(|record| AgentId::new(record.id).ok()).collect())
+    }
 }
 
 pub(crate) fn described_agent(record: AgentRecord) -> Option<(AgentId, AgentInfo)> {
     Some((AgentId::new(record.id).ok()?, record.info?.try_into().ok()?))
 }
 
-/// The front only needs this after a restore if an engine never reports.
+/// A release gives up the engines that never report although their agents work. It never gives up an agent that is
+/// away, because operators release after every restore, and that agent's volumes would then start empty elsewhere.
 impl Release for Term {
     async fn release(&self) -> Result<Option<Problem>, RequestError> {
-        if self.view().restore_problem().is_some() {
-            // An early release must not give up the engines that are about to report. It also works without any engine.
-            drop(timeout(RELEASE_GRACE, Box::pin(self.await_engines())).await);
+        if self.view().restore_problem().is_none() {
+            return Ok(None);
         }
-        let problem = self.view().restore_problem();
-        drop(self.request(|answer| Message::Command { command: Command::Release, answer }).await?);
-        Ok(problem)
+        let agents = Box::pin(self.agents_in_service()).await?;
+        // An early release must not give up the engines that are about to report. It also works without any engine.
+        drop(timeout(RELEASE_GRACE, Box::pin(self.await_engines())).await);
+        let before = self.view().restore_problem();
+        drop(self.request(|answer| Message::Command { command: Command::Release(agents), answer }).await?);
+        let after = self.view().restore_problem();
+        Ok(before.filter(|problem| after.as_ref() != Some(problem)))
     }
 }

@@ -92,7 +92,8 @@ impl RequestError {
         Self { is_unsent: true, ..Self::new(status, message) }
     }
 
-    pub(crate) fn unavailable(message: impl Into<String>) -> Self {
+    /// A failure with status 503, after which the caller may try again.
+    pub fn unavailable(message: impl Into<String>) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, message)
     }
 }

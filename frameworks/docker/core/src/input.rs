@@ -144,8 +144,8 @@ pub enum Command {
         before: Option<Arc<Tag>>,
         after: Tag,
     },
-    /// Ends the wait for engines after a restore. The core still takes their reports if they come later.
-    Release,
+    /// Stops waiting for the engines of these agents after a restore. The core still takes their later reports.
+    Release(Vec<AgentId>),
 }
 
 /// The parts of a new container that decide on which agent it runs.

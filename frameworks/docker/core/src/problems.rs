@@ -65,8 +65,9 @@ impl View {
         if is_unreported {
             reason.push_str(
                 " It may have containers and volumes that the restored backup lacks. So lists may be incomplete, and \
-                 new volumes and unknown names are refused until its engine reports. The release ends that wait and \
-                 stops nothing, but a volume that only this agent has may then start empty on another one.",
+                 new volumes and unknown names are refused until its engine reports. If the machine is dead, \
+                 `proffer agent gone` ends that wait. If the agent works without its engine, `proffer backup release` \
+                 does. A volume that only this agent has may then start empty on another one.",
             );
         }
         Some(Problem {
@@ -76,7 +77,7 @@ impl View {
             subjects: vec![Subject::agent(&node.id, name)],
             title,
             reason,
-            remedy: if is_unreported { "proffer backup release" } else { "proffer agents" }.to_owned(),
+            remedy: "proffer agents".to_owned(),
         })
     }
 }

@@ -37,9 +37,20 @@ pub(crate) enum News<'a> {
     AgentsListed,
     /// The agent's engine has listed its containers, or never will.
     Settled(&'a AgentId),
-    /// An operator has run `proffer backup release`.
-    Released,
+    /// An operator has run `proffer backup release` while these agents were connected and active.
+    Released(&'a [AgentId]),
     Tick,
+}
+
+impl News<'_> {
+    /// Whether this fact ends the wait for the agent.
+    fn settles(self, agent: &AgentId) -> bool {
+        match self {
+            Self::Settled(settled) => settled == agent,
+            Self::Released(released) => released.contains(agent),
+            Self::AgentsListed | Self::Tick => false,
+        }
+    }
 }
 
 impl Restore {
@@ -72,14 +83,14 @@ impl View {
                 "the master has not listed its agents since a backup was restored; try again".to_owned()
             }
             Awaited::Engines { unreported } => format!(
-                "agent {} has not reported since a backup was restored; try again when it is back, or after an \
-                 operator's `proffer backup release`",
+                "agent {} has not reported since a backup was restored; try again when it is back, or ask an \
+                 operator to follow `proffer status`",
                 self.hostname(unreported.get_min()?)
             ),
         })
     }
 
-    /// The wait that [`crate::Command::Release`] would end.
+    /// Describes the wait, for the answer to `proffer backup release`.
     #[must_use]
     pub fn restore_problem(&self) -> Option<Problem> {
         let (since, awaited) = self.restore.0.as_ref()?;
@@ -160,9 +171,9 @@ impl Pool {
     pub(crate) fn update_wait(&mut self, news: News<'_>) {
         let before = self.view.restore.clone();
         let Some((since, _)) = before.0 else { return };
-        let is_over = matches!(news, News::Released) || self.now.wall.0 >= since.0.saturating_add(WAIT_MAX_MS);
+        let is_over = self.now.wall.0 >= since.0.saturating_add(WAIT_MAX_MS);
         let remains = |node: &Node| {
-            let is_settled = matches!(news, News::Settled(agent) if *agent == node.id) || has_no_engine(node);
+            let is_settled = news.settles(&node.id) || has_no_engine(node);
             before.awaits(&node.id) && !is_settled && !is_over
         };
         let agents = |is_remaining: bool| -> OrdSet<AgentId> {

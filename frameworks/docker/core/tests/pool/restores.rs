@@ -134,9 +134,9 @@ fn a_stored_wait_without_a_time_gets_one() {
 #[test]
 fn a_release_ends_the_wait_and_loses_nothing() {
     let (mut world, web) = with_unknown_web();
-    assert_eq!(world.view().problems(world.now.wall)[0].remedy, "proffer backup release");
+    assert!(world.view().problems(world.now.wall)[0].reason.contains("`proffer backup release`"));
     assert!(world.view().restore_problem().unwrap().reason.contains("a report from node1,"));
-    world.ask(Command::Release).unwrap();
+    world.ask(Command::Release(vec![web.agent.clone()])).unwrap();
     world.restart_front();
     assert_eq!(world.view().restore_problem(), None);
     assert_eq!(lookup(&world, "web"), "404 No such container: web");
@@ -146,14 +146,11 @@ fn a_release_ends_the_wait_and_loses_nothing() {
 }
 
 #[test]
-fn a_release_also_ends_the_wait_for_the_masters_list() {
-    let mut world = World::new();
-    world.store.insert(durable_core::RESTORED_KEY.to_owned(), b"1".to_vec());
-    world.pool = Pool::recover(world.config.clone(), &world.store, world.now).unwrap();
-    world.send(Command::Release);
-    assert!(!world.store.contains_key(durable_core::RESTORED_KEY));
-    world.restart_front();
-    assert_eq!(lookup(&world, "web"), "404 No such container: web");
+fn a_release_of_the_other_agents_keeps_the_wait() {
+    let (mut world, _) = with_unknown_web();
+    let others = world.agents[1..].iter().map(|agent| agent.id.clone()).collect();
+    world.ask(Command::Release(others)).unwrap();
+    assert!(lookup(&world, "web").starts_with(CANNOT_TELL), "{}", lookup(&world, "web"));
 }
 
 #[test]
