@@ -197,7 +197,7 @@ impl Topic<'_> {
             None if job.spec.array.is_some() => format!("{}_*", job.id),
             None => job.id.to_string(),
         };
-        let begun_ms = element.map_or(job.begun_ms, |(_, one)| (one.attempt > 0).then_some(one.begun_ms));
+        let begun_ms = element.map_or(job.begun_ms, |(_, one)| one.start_ms());
         let queued = clock(begun_ms.unwrap_or(now_ms).saturating_sub(job.submitted_ms));
         let ran = clock(now_ms.saturating_sub(begun_ms.unwrap_or(now_ms)));
         let mut hosts: Vec<&str> = element.iter().flat_map(|(_, one)| &one.ranks).map(|rank| &*rank.host).collect();

@@ -89,7 +89,7 @@ pub struct RunDetail {
     pub attempt: u32,
     /// The tasks of the last attempt.
     pub tasks: Vec<TaskDetail>,
-    /// When the last attempt started, in milliseconds since 1970.
+    /// When the last attempt started, in milliseconds since 1970. If it never started, the time of `end`.
     pub begun_ms: u64,
     /// How the last attempt ended. Absent until then.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -67,10 +67,8 @@ impl Batch {
         }
         let key = |element| RecordKey::of_element(id.job, id.index, element);
         let (replaced, ending) = match (self.element(id).map(|before| (before.phase, before)), after.phase) {
-            // It was cancelled while it waited for a retry, and still has the agents of the attempt before.
-            (Some((Phase::Waiting { .. }, _)), Phase::Over) if !after.ranks.is_empty() => {
-                (Element { ranks: Vec::new(), consumed: None, steps: Vec::new(), ..after.clone() }, None)
-            }
+            // A leader of 0.5 would derive a record that bills the wait, so it must find a stored one.
+            (Some((Phase::Waiting { .. }, _)), Phase::Over) if !after.ranks.is_empty() => (after.clone(), None),
             (_, Phase::Over) => return self.view.backlog.add(key(after)),
             (Some((Phase::Active { ending }, before)), Phase::Waiting { .. })
                 if before.unstarted == after.unstarted =>
@@ -154,7 +152,8 @@ impl Batch {
         }
     }
 
-    /// Whether the next leader would derive a record with this key. After a cancelled retry, that one would bill the wait.
+    /// Whether the next leader would derive a record with this key. After a cancelled retry, that record bills the wait
+    /// if an earlier release has stored the element or reads it.
     fn is_derivable(&self, key: RecordKey) -> bool {
         let id = ElementId { job: key.job, index: key.index.unwrap_or(0) };
         let ended = self.element(id).filter(|element| element.phase == Phase::Over);

@@ -61,6 +61,6 @@ impl Batch {
             signal: None,
             message: why.to_owned(),
         };
-        self.put_element(id, Element { phase: Phase::Over, end: Some(end), ..before });
+        self.put_element(id, Element { phase: Phase::Over, end: Some(end), ended_while_waiting: true, ..before });
     }
 }

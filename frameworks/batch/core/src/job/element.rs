@@ -27,6 +27,10 @@ pub struct Element {
     pub ending_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<End>,
+    /// Whether the element has ended while it waited for an attempt. `ranks`, `begun_ms` and the usage then belong to
+    /// an earlier attempt than `end`. They stay, so that its output can be found. The next attempt resets this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ended_while_waiting: bool,
     /// How the previous attempt failed, if it did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous_failure: Option<End>,
@@ -142,6 +146,7 @@ impl Element {
             running_ms: None,
             ending_ms: None,
             end: None,
+            ended_while_waiting: false,
             previous_failure: None,
             unstarted: 0,
             key: String::new(),
@@ -201,6 +206,13 @@ impl Element {
     pub fn outcome(&self) -> Option<Outcome> {
         let end = self.end.as_ref().filter(|_| self.phase == Phase::Over);
         end.map(|end| end.outcome)
+    }
+
+    /// The start of the attempt that runs, or that `end` belongs to. None: it has not started, and so has no run time.
+    #[must_use]
+    pub fn start_ms(&self) -> Option<u64> {
+        let has_started = !self.ranks.is_empty() && !self.waits_on_agent() && !self.ended_while_waiting;
+        has_started.then_some(self.begun_ms)
     }
 
     /// Whether the element was launched as a successor, and is not known to have started.

@@ -12,9 +12,8 @@ use std::collections::BTreeSet;
 pub(super) fn times(job: &Job, element: Option<&Element>) -> (Option<u64>, Option<u64>) {
     let Some(element) = element else { return (None, job.cancelled.as_ref().map(|cancelled| cancelled.at_ms)) };
     let end_ms = element.outcome().and(element.end.as_ref()).map(|end| end.at_ms);
-    let runs = element.is_active() && !element.waits_on_agent();
-    let has_started = runs || (end_ms.is_some() && !element.ranks.is_empty());
-    (has_started.then_some(element.begun_ms), end_ms)
+    // The row of a waiting element describes its next attempt.
+    (element.start_ms().filter(|_| element.is_active() || end_ms.is_some()), end_ms)
 }
 
 /// Whether any row of the job can match.

@@ -71,12 +71,13 @@ fn run(job: &Job, index: u32, element: &Element) -> RunDetail {
     let file = |pattern: &Option<String>| {
         job.spec.slurm.as_ref().and(pattern.as_ref()).map(|pattern| job.file(pattern, index, Some(element)))
     };
+    let end_ms = element.end.as_ref().map(|end| end.at_ms);
     RunDetail {
         index,
         state: element.state().to_owned(),
         attempt: element.attempt,
         tasks: tasks.collect(),
-        begun_ms: element.begun_ms,
+        begun_ms: element.start_ms().or(end_ms).unwrap_or(element.begun_ms),
         end: element.end.clone(),
         output: file(&job.spec.output),
         error: file(&job.spec.error),

@@ -10,6 +10,7 @@ use batch_core::{
     Caller, Command, Config, Evidence, Input, RestoreCheck, SeenTask,
     accounting::{Record, RecordKey, months},
 };
+use proptest::prelude::*;
 use proto_types::{SchedulerEvent, TaskState, TaskStatus, status::Source, time::Wall};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -146,6 +147,78 @@ fn the_wait_for_a_retry_is_no_usage() {
     database.clear();
     world.write_to(&mut database);
     assert_eq!(lines(&database), [("CANCELLED", None)], "a leader with an empty database");
+}
+
+#[test]
+fn a_job_that_is_cancelled_while_it_waits_for_a_retry_shows_no_run_time() {
+    let mut world = World::accounted();
+    let mut database = Database::new();
+    world.config.keep = Duration::MAX;
+    let job = world.submit("ann", r#"{"command": ["x"], "retries": 1}"#);
+    world.pass(2);
+    world.ask(Command::Hold(job)).unwrap();
+    world.fail_running();
+    world.pass(20);
+    world.ask(Command::Cancel { job, elements: None }).unwrap();
+    world.crash();
+    world.write_to(&mut database);
+    let rows = world.sacct(&database, &Selection::default(), true).rows;
+    let starts = Vec::from_iter(rows.iter().map(|row| (row.state.name(), row.start_ms)));
+    assert_eq!(starts, [("FAILED", Some(1_000_000)), ("CANCELLED", None)]);
+    let run = world.job(job).run(0).unwrap();
+    assert_eq!(run.end.map(|end| end.at_ms), Some(run.begun_ms));
+    assert_eq!(run.tasks.len(), 1, "the output of the failed attempt can still be found");
+}
+
+/// Something that happens to the first job of a world.
+#[derive(Debug, Clone)]
+enum Operation {
+    Command(Command),
+    End(TaskState),
+    Crash,
+}
+
+fn operation() -> impl Strategy<Value = Operation> {
+    let job = JobId(1);
+    proptest::sample::select(vec![
+        Operation::Command(Command::Hold(job)),
+        Operation::Command(Command::Release(job)),
+        Operation::Command(Command::Requeue { job, elements: None }),
+        Operation::Command(Command::Cancel { job, elements: None }),
+        Operation::Command(Command::Cancel { job, elements: Some(1.into()) }),
+        Operation::End(TaskState::Failed),
+        Operation::End(TaskState::Finished),
+        Operation::Crash,
+    ])
+}
+
+proptest! {
+    #[test]
+    fn only_the_time_of_tasks_is_listed_as_run_time(operations in proptest::collection::vec(operation(), 1..12)) {
+        let mut world = World::accounted();
+        let mut database = Database::new();
+        world.config.keep = Duration::MAX;
+        world.submit("ann", r#"{"command": ["x"], "array": "1-2", "retries": 2}"#);
+        let mut ran_ms = 0;
+        for operation in operations {
+            ran_ms += 1000 * world.running().len() as u64;
+            world.pass(1);
+            match operation {
+                Operation::Command(command) => drop(world.ask(command)),
+                Operation::End(state) => {
+                    let task = world.running().first().copied().unwrap_or_default().to_owned();
+                    world.end(&task, state, None);
+                }
+                Operation::Crash => world.crash(),
+            }
+            world.settle();
+            world.write_to(&mut database);
+            let rows = world.sacct(&database, &Selection::default(), true).rows;
+            let started = rows.iter().filter(|row| row.run.is_some());
+            let listed = started.map(|row| row.end_ms.unwrap_or(world.now.wall.0) - row.start_ms.unwrap());
+            prop_assert_eq!(listed.sum::<u64>(), ran_ms);
+        }
+    }
 }
 
 #[test]

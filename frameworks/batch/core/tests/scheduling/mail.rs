@@ -124,3 +124,16 @@ fn a_name_begins_no_line_and_an_owner_is_no_option() {
     let refusal = world.ask(Command::Submit { user: "ann".to_owned(), spec }).unwrap_err();
     assert!(refusal.to_string().contains("not a mail address"), "{refusal}");
 }
+
+#[test]
+fn the_wait_for_a_retry_is_no_run_time() {
+    let mut world = world();
+    let job = submit(&mut world, "END", json!({ "retries": 1 }));
+    world.ask(Command::Hold(job)).unwrap();
+    fail(&mut world);
+    world.pass(20);
+    world.ask(Command::Cancel { job, elements: None }).unwrap();
+    world.pass(1);
+    let subject = &world.mail.delivered[0].subject;
+    assert!(subject.ends_with("Run time 00:00:00, CANCELLED"), "{subject}");
+}

@@ -28,13 +28,15 @@ pub(super) fn of_array(context: &PageContext, job: &Job, elements: Vec<(u32, &El
         let end = element.end.as_ref();
         let task = job.run(index).and_then(|run| run.tasks.into_iter().next());
         let more = element.ranks.len().checked_sub(1).filter(|more| *more > 0).map(|more| format!("and {more} more"));
+        let until_ms = end.map(|end| end.at_ms).or_else(|| element.is_active().then(|| now().wall.0));
+        let ran = element.start_ms().zip(until_ms).map(|(start_ms, until_ms)| cells::between(start_ms, until_ms));
         vec![
             Cell::link(job.title(index), format!("{}?element={index}", cells::path(job.id))),
             cells::state(element.state()),
             task.map_or_else(Cell::none, |task| task_link(context, &task.id)).note(more.unwrap_or_default()),
             element.ranks.first().map_or_else(Cell::none, |rank| cells::agent(rank, places)),
-            Cell::time(element.begun_ms),
-            Cell::number(cells::between(element.begun_ms, end.map_or_else(|| now().wall.0, |end| end.at_ms))),
+            element.start_ms().map_or_else(Cell::none, Cell::time),
+            ran.map_or_else(Cell::none, Cell::number),
             Cell::number(element.restarts()),
             cells::sentence(end.filter(|end| end.outcome != Outcome::Completed).map(End::describe)),
         ]
