@@ -1,20 +1,20 @@
 //! `proffer why`.
 
+mod served;
+
 use crate::{
-    job::describe as describe_job,
     lookup::{Object, Owner, Scope, Tasks, agent_name, look_up, search_tasks},
     master_option::MasterOption,
-    output,
-    services::{app::describe as describe_app, client::Marathon},
+    output, usage,
 };
 use anyhow::{Result, bail};
 use clap::Args;
-use marathon_lite_api::WithJson;
 use proffer_framework::{
     Explanation, Refusal,
     operator::{Operator, OperatorError, v1},
 };
 use serde_json::Value;
+use served::{Served, explain_served};
 use std::process::ExitCode;
 
 /// What `why` takes.
@@ -49,7 +49,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 /// Asks about whatever has this name.
 async fn explain(operator: &mut Operator, subject: &str) -> Result<Explained> {
     if subject.starts_with('/')
-        && let Some(explained) = explain_served(operator, subject, None).await?
+        && let Served::Explained(explained) = explain_served(operator, subject, None).await?
     {
         return Ok(explained);
     }
@@ -64,10 +64,12 @@ async fn explain(operator: &mut Operator, subject: &str) -> Result<Explained> {
     match operator.explain_task(subject).await {
         // Without `view`, unknown tasks are refused too. The name may still be the caller's job, app or role.
         Err(refusal @ OperatorError::Refused(Refusal::Unauthorized(_))) => {
-            if let Some(explained) = explain_served(operator, subject, None).await? {
-                return Ok(explained);
-            }
-            return Ok(operator.explain_role(subject).await.or(Err(refusal))?.into());
+            let error = match explain_served(operator, subject, None).await? {
+                Served::Explained(explained) => return Ok(explained),
+                Served::Unknown => refusal.into(),
+                Served::Unanswered(outage) => usage(outage),
+            };
+            return Ok(operator.explain_role(subject).await.or(Err(error))?.into());
         }
         Err(OperatorError::Refused(Refusal::NotFound(_) | Refusal::Invalid { .. })) => {}
         answer => return Ok(answer?.into()),
@@ -76,12 +78,19 @@ async fn explain(operator: &mut Operator, subject: &str) -> Result<Explained> {
         Err(OperatorError::Refused(Refusal::NotFound(_) | Refusal::Invalid { .. })) => {}
         answer => return Ok(answer?.into()),
     }
-    if let Some(explained) = explain_served(operator, subject, None).await? {
-        return Ok(explained);
-    }
-    match search_tasks(operator, subject, Scope::Tasks).await? {
-        Some(tasks) => explain_tasks(operator, &tasks, subject).await,
-        None => bail!("there is no agent, framework, task, role, app or job {subject}"),
+    let outage = match explain_served(operator, subject, None).await? {
+        Served::Explained(explained) => return Ok(explained),
+        Served::Unknown => None,
+        Served::Unanswered(outage) => Some(outage),
+    };
+    match (search_tasks(operator, subject, Scope::Tasks).await?, outage) {
+        (Some(tasks), None) => explain_tasks(operator, &tasks, subject).await,
+        (Some(tasks), Some(outage)) => {
+            warn_of(&outage);
+            explain_first_task(operator, &tasks, subject).await
+        }
+        (None, Some(outage)) => Err(usage(outage)),
+        (None, None) => bail!("there is no agent, framework, task, role, app or job {subject}"),
     }
 }
 
@@ -102,36 +111,23 @@ async fn explain_tasks(operator: &mut Operator, tasks: &Tasks, name: &str) -> Re
         Owner::App(path) if tasks.current().len() > 1 => Some(path),
         _ => None,
     };
-    if let Some(owner) = owner
-        && let Some(explained) = explain_served(operator, owner, Some(&tasks.framework)).await?
-    {
-        return Ok(explained);
+    if let Some(owner) = owner {
+        match explain_served(operator, owner, Some(&tasks.framework)).await? {
+            Served::Explained(explained) => return Ok(explained),
+            Served::Unknown => {}
+            Served::Unanswered(outage) => warn_of(&outage),
+        }
     }
+    explain_first_task(operator, tasks, name).await
+}
+
+/// Says that a task's state stands in for the answer of its framework. Its job or app may be in another state.
+fn warn_of(outage: &str) {
+    eprintln!("proffer: warning: {outage}. The master only knows this about a task of that name:");
+}
+
+async fn explain_first_task(operator: &mut Operator, tasks: &Tasks, name: &str) -> Result<Explained> {
     Ok(operator.explain_task(&format!("{}/{}", tasks.framework, tasks.first(name).id)).await?.into())
-}
-
-/// Asks the frameworks that serve HTTP about an app or a job. Those that know neither answer with an error.
-async fn explain_served(operator: &mut Operator, subject: &str, only: Option<&str>) -> Result<Option<Explained>> {
-    let mut frameworks = operator.frameworks().await?;
-    frameworks.retain(|framework| only.is_none_or(|id| framework.id == id));
-    for url in trusted_urls(frameworks) {
-        let Ok(address) = url.parse() else { continue };
-        let Ok(marathon) = Marathon::of(vec![address]) else { continue };
-        if let Ok(WithJson { value, json }) = marathon.get(format!("explain/{subject}")).await {
-            return Ok(Some(Explained { text: describe_app(&value), json }));
-        }
-        if let Some((text, json)) = describe_job(&url, subject).await {
-            return Ok(Some(Explained { text, json }));
-        }
-    }
-    Ok(None)
-}
-
-/// The addresses of the connected frameworks that may receive the caller's credential.
-fn trusted_urls(frameworks: Vec<v1::FrameworkRecord>) -> Vec<String> {
-    let trusted =
-        frameworks.into_iter().filter(|framework| framework.connected && access::may_redirect(&framework.principal));
-    trusted.filter_map(|framework| framework.info).map(|info| info.webui_url).collect()
 }
 
 impl From<Explanation> for Explained {
@@ -158,21 +154,4 @@ fn json(explanation: &Explanation) -> Value {
         .map(|reason| serde_json::json!({ "code": reason.code, "message": reason.message, "agents": reason.agents }))
         .collect();
     serde_json::json!({ "summary": explanation.summary, "reasons": reasons })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn frameworks_of_users_and_tasks_are_not_asked() {
-        let framework = |principal: &str| v1::FrameworkRecord {
-            connected: true,
-            principal: principal.to_owned(),
-            info: Some(v1::FrameworkInfo { webui_url: format!("url of {principal}"), ..v1::FrameworkInfo::default() }),
-            ..v1::FrameworkRecord::default()
-        };
-        let frameworks = ["user:ann", "service:batch", "task:f:t", "anonymous"].map(framework);
-        assert_eq!(trusted_urls(frameworks.into()), ["url of service:batch", "url of anonymous"]);
-    }
 }

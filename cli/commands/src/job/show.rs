@@ -6,7 +6,7 @@ use anyhow::Result;
 use batch_api::{End, JobDetail, RunDetail};
 use batch_commands::{BatchClient, BatchOption};
 use clap::Args;
-use proffer_client::datetime;
+use proffer_client::{api_address::ApiAddress, datetime};
 use std::{collections::BTreeSet, fmt::Write, process::ExitCode};
 
 /// So many runs of an array are shown one by one.
@@ -40,13 +40,12 @@ pub(super) async fn run(Options { batch, json, job }: Options) -> Result<ExitCod
     Ok(ExitCode::SUCCESS)
 }
 
-/// The job of this number or name at a batch framework, for people and for programs. None: it has none, or is no batch
-/// framework.
-pub(crate) async fn describe_at(url: &str, job: &str) -> Option<(String, serde_json::Value)> {
-    let client = BatchClient::at(url.parse().ok()?).ok()?;
-    let number = find_job(&client, job).await.ok()?.job.to_string();
-    let detail: JobDetail = client.get(&[&number], &[]).await.ok()?;
-    Some((describe(&detail), serde_json::to_value(&detail).ok()?))
+/// The job of this number or name at a batch framework, for people and for programs.
+pub(crate) async fn describe_at(address: ApiAddress, job: &str) -> Result<(String, serde_json::Value)> {
+    let client = BatchClient::at(address)?;
+    let number = find_job(&client, job).await?.job.to_string();
+    let detail: JobDetail = client.get(&[&number], &[]).await?;
+    Ok((describe(&detail), serde_json::to_value(&detail)?))
 }
 
 /// Whether the job with this number has not ended, or its framework is away and cannot tell.
