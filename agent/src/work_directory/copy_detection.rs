@@ -60,11 +60,12 @@ impl DirectoryIdentity {
 
     /// What it is, seen from another one, for people.
     fn seen_from(&self, other: &Self) -> String {
-        let mut text = self.path.clone();
+        let name = if self.path == other.path { "another directory that had this path" } else { &self.path };
+        let mut text = name.to_owned();
         if let (Some(machine), Some(own)) = (&self.machine, &other.machine)
             && machine != own
         {
-            let _ = write!(text, " of another machine ({MACHINE_ID} there: {machine}, here: {own})");
+            let _ = write!(text, " on another machine ({MACHINE_ID} there: {machine}, here: {own})");
         }
         text
     }
@@ -150,8 +151,9 @@ mod tests {
         assert_eq!(copied_to(None, home.path(), &file).unwrap(), None, "a machine without an id is no other");
         assert_eq!(copied_to(Some(one), home.path(), &file).unwrap(), None);
         let original = copied_to(Some(another), home.path(), &file).unwrap().unwrap();
-        let expected =
-            format!("{} of another machine (/etc/machine-id there: {one}, here: {another})", home.path().display());
+        let expected = format!(
+            "another directory that had this path on another machine (/etc/machine-id there: {one}, here: {another})"
+        );
         assert_eq!(original, expected);
         assert_eq!(fs::read_to_string(&file).unwrap(), DirectoryIdentity::of(home.path(), Some(one)).unwrap().print());
         assert_eq!(machine_id(&format!("{one}\n")), Some(one));

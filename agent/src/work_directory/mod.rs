@@ -25,8 +25,8 @@ pub enum WorkDirectoryError {
         holder: String,
     },
     #[error(
-        "the work directory {} is a copy of {original}; two agents must not share a journal. Remove the copy to start a \
-         new agent without its persistent volumes. If the original will never be used again, keep the copy and remove {}",
+        "the work directory {} is a copy of {original}, and two agents must not share a journal. If the original will \
+         never be used again, remove the file {} to use the copy. Otherwise, start a new agent with another --dir",
         .path.display(), .note.display()
     )]
     Copied {
@@ -127,6 +127,22 @@ mod tests {
         assert!(error.to_string().contains(&format!("process {}", std::process::id())), "{error}");
         drop(taken);
         WorkDirectory::take(&path).unwrap();
+    }
+
+    #[test]
+    fn a_copy_in_the_place_of_its_original_is_told_how_to_keep_its_data() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().canonicalize().unwrap().join("agent");
+        fs::create_dir(&path).unwrap();
+        let shown = path.display();
+        // The original had another inode and another time of creation.
+        fs::write(path.join("origin"), format!("0 0 - {shown}\n")).unwrap();
+        let expected = format!(
+            "the work directory {shown} is a copy of another directory that had this path, and two agents must not \
+             share a journal. If the original will never be used again, remove the file {shown}/origin to use the \
+             copy. Otherwise, start a new agent with another --dir"
+        );
+        assert_eq!(WorkDirectory::take(&path).unwrap_err().to_string(), expected);
     }
 
     #[test]
