@@ -1,6 +1,6 @@
 //! Speaks HTTP to marathon-lite.
 
-use super::refusal::Refusal;
+use super::{ids::Id, refusal::Refusal};
 use clap::Args;
 use marathon_lite_api::deployments::DEPLOYMENT_ID_HEADER;
 use proffer_client::{
@@ -58,6 +58,8 @@ pub struct Request {
     path: String,
     query: Vec<(&'static str, String)>,
     body: Option<Value>,
+    /// The only app or pod that it changes.
+    subject: Option<String>,
 }
 
 impl MarathonOption {
@@ -96,7 +98,7 @@ impl MarathonOption {
 impl Request {
     /// `path` stands behind `/v2`, with ids as users write them.
     pub fn new(method: Method, path: impl Into<String>) -> Self {
-        Self { method, path: path.into(), query: Vec::new(), body: None }
+        Self { method, path: path.into(), query: Vec::new(), body: None, subject: None }
     }
 
     pub fn get(path: impl Into<String>) -> Self {
@@ -110,6 +112,12 @@ impl Request {
 
     pub fn json(mut self, body: impl Serialize) -> Self {
         self.body = Some(json!(body));
+        self
+    }
+
+    /// Names the only app or pod that the request changes, for the text of a refusal.
+    pub(super) fn about(mut self, id: &Id) -> Self {
+        self.subject = Some(id.to_string());
         self
     }
 
@@ -169,7 +177,7 @@ impl Marathon {
             false => self.0.ask(&request.method, url, body).await?,
         };
         if let Some(refusal) = Refusal::in_answer(&answer) {
-            return Err(refusal);
+            return Err(refusal.about(request.subject));
         }
         let deployment = answer.headers.get(DEPLOYMENT_ID_HEADER).and_then(|id| id.to_str().ok()).map(str::to_owned);
         let keeps_result = answer.headers.contains_key(reqwest::header::LINK);

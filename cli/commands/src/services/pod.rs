@@ -114,7 +114,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         Action::Show(options) => show(options).await,
         Action::Rollback(options) => versions::roll_back(options, Kind::Pod).await,
         Action::Rm(Named { change, id }) => {
-            let request = Request::new(Method::DELETE, format!("pods/{id}"));
+            let request = Request::new(Method::DELETE, format!("pods/{id}")).about(&id);
             let done =
                 crate::volume::apps::removal_message(&change.wait.marathon.client()?, "pod", &id.to_string()).await?;
             change.submit(request, &[], &done).await

@@ -32,10 +32,15 @@ pub enum Refusal {
     #[error("{}", list(.0))]
     UnknownField(Vec<Problem>),
     #[error(
-        "it is being changed by deployment {}; wait until that is done, or add --force to cancel that deployment",
-        .0.join(" and ")
+        "{} is being changed by deployment {}; wait until that is done, or add --force to cancel that deployment",
+        .subject.as_deref().unwrap_or("an affected app or pod"),
+        .deployments.join(" and ")
     )]
-    Locked(Vec<String>),
+    Locked {
+        /// The app or pod, if the request changes only one. The server does not name it.
+        subject: Option<String>,
+        deployments: Vec<String>,
+    },
     #[error("{0}")]
     NotFound(String),
     #[error("the server at this address is not marathon-lite, or is an older version; check --marathon")]
@@ -78,7 +83,10 @@ impl Refusal {
         match code {
             RefusalCode::Invalid => Self::Invalid(problems(message, body.details)),
             RefusalCode::UnknownField => Self::UnknownField(problems(message, body.details)),
-            RefusalCode::Locked => Self::Locked(body.deployments.into_iter().map(|deployment| deployment.id).collect()),
+            RefusalCode::Locked => {
+                let deployments = body.deployments.into_iter().map(|deployment| deployment.id).collect();
+                Self::Locked { subject: None, deployments }
+            }
             RefusalCode::NotFound => Self::NotFound(message.replace("DeploymentPlan", "Deployment")),
             RefusalCode::UnknownRoute => Self::UnknownRoute,
             RefusalCode::Unauthenticated
@@ -92,6 +100,14 @@ impl Refusal {
                 Self::Other { code, message }
             }
             _ => Self::Other { code, message: format!("marathon-lite answers with status {status}: {message}") },
+        }
+    }
+
+    /// Adds the app or pod that the request was about.
+    pub(super) fn about(self, subject: Option<String>) -> Self {
+        match self {
+            Self::Locked { deployments, .. } => Self::Locked { subject, deployments },
+            other => other,
         }
     }
 
@@ -240,6 +256,14 @@ mod tests {
             let refusal = without_code(status, &json!({"message": "what to do"}));
             assert_eq!((refusal.to_string().as_str(), refusal.is_passing()), ("what to do", is_passing));
         }
+    }
+
+    #[test]
+    fn a_lock_names_its_app() {
+        let locked = refusal(409, Some("locked"), &json!({"deployments": [{"id": "d-1"}]}));
+        assert!(locked.to_string().starts_with("an affected app or pod is being changed by deployment d-1;"));
+        let named = locked.about(Some("/web".to_owned())).to_string();
+        assert!(named.starts_with("/web is being changed by deployment d-1;"), "{named}");
     }
 
     #[test]

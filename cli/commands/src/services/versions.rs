@@ -210,9 +210,9 @@ pub(super) async fn roll_back(Rollback { change, dry_run, id, to }: Rollback, ki
     if dry_run {
         return Ok(ExitCode::SUCCESS);
     }
-    let running = match kind {
-        Kind::Group => changes.iter().filter_map(Change::runs).map(str::to_owned).collect(),
-        Kind::App | Kind::Pod => vec![id.to_string()],
+    let (request, running) = match kind {
+        Kind::Group => (request, changes.iter().filter_map(Change::runs).map(str::to_owned).collect()),
+        Kind::App | Kind::Pod => (request.about(&id), vec![id.to_string()]),
     };
     let result = if changes.is_empty() { "already matches" } else { "is rolled back to" };
     let version = planned.version.as_deref().unwrap_or_default();

@@ -148,7 +148,7 @@ fn a_fix_replaces_a_release_that_crashes_but_not_one_that_works() {
         cluster.json(&["app", "why", "/web", "--json"]).to_string().contains("must stay healthy for 10 minutes")
     });
     let locked = failure(&update(&["cmd=sleep 3000"]).code(1));
-    assert!(locked.contains("is being changed by deployment") && locked.contains("--force"), "{locked}");
+    assert!(locked.contains("/web is being changed by deployment") && locked.contains("--force"), "{locked}");
     cluster.down();
 }
 

@@ -38,7 +38,7 @@ pub(super) async fn add(Described { change, id, fields }: Described) -> Result<E
         eprintln!("app {id}: {note}");
     }
     let request = Request::new(Method::POST, "apps").json(app);
-    change.submit(request, &[id.to_string()], &format!("app {id} has started")).await
+    change.submit(request.about(&id), &[id.to_string()], &format!("app {id} has started")).await
 }
 
 pub(super) async fn update(Described { change, id, fields }: Described) -> Result<ExitCode> {
@@ -56,7 +56,7 @@ pub(super) async fn update(Described { change, id, fields }: Described) -> Resul
     } else {
         Request::new(Method::PUT, "apply").json(ApplyRequest::of_app(app))
     };
-    change.submit(request, &[id.to_string()], &format!("app {id} is updated")).await
+    change.submit(request.about(&id), &[id.to_string()], &format!("app {id} is updated")).await
 }
 
 /// A reset is not sent, so the server cannot notice a mistake in its name.
@@ -98,12 +98,12 @@ pub(super) async fn scale(Scale { change, id, instances }: Scale) -> Result<Exit
         );
     }
     let running = if has_failed || instances == 0 { Vec::new() } else { vec![id.to_string()] };
-    change.submit(request, &running, &format!("app {id} has {count}")).await
+    change.submit(request.about(&id), &running, &format!("app {id} has {count}")).await
 }
 
 pub(super) async fn restart(Named { change, id }: Named) -> Result<ExitCode> {
     let request = Request::new(Method::POST, format!("apps/{id}/restart"));
-    change.submit(request, &[id.to_string()], &format!("app {id} is restarted")).await
+    change.submit(request.about(&id), &[id.to_string()], &format!("app {id} is restarted")).await
 }
 
 pub(super) async fn remove(Several { wait, ids }: Several) -> Result<ExitCode> {
@@ -115,7 +115,7 @@ pub(super) async fn remove(Several { wait, ids }: Several) -> Result<ExitCode> {
     for id in ids {
         let request = Request::new(Method::DELETE, format!("apps/{id}"));
         let done = crate::volume::apps::removal_message(&marathon, "app", &id.to_string()).await?;
-        let ended = wait.submit(request, &[], &done).await?;
+        let ended = wait.submit(request.about(&id), &[], &done).await?;
         if ended != ExitCode::SUCCESS {
             return Ok(ended);
         }
