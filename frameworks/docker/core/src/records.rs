@@ -90,6 +90,10 @@ pub struct Claim {
     /// Whether another container held one of the ports when the claim was launched. Such a claim is replaced when its
     /// container starts.
     pub lacks_ports: bool,
+    /// Whether the agent has reported that a kill of this claim stopped the container, and no update has given the
+    /// reason yet. The report comes through the tunnel, and can be much earlier than the update from the master.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_kill_reason: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -200,6 +204,12 @@ impl Container {
     #[must_use]
     pub const fn is_active(&self) -> bool {
         self.state.runs() || self.is_starting
+    }
+
+    /// Whether the front may start the container again by itself, so that it must hear of the owner's stop.
+    #[must_use]
+    pub fn may_resume(&self) -> bool {
+        self.resumes || self.claim.as_ref().is_some_and(|claim| claim.awaits_kill_reason)
     }
 }
 

@@ -155,6 +155,12 @@ impl Pool {
         if self.containers.progress.get(key).is_some_and(|progress| progress.start_at.is_some()) {
             self.start_failed(key);
         }
+        // The late update of a drain must not undo this decision.
+        let claim = self.view.containers.get(key).and_then(|container| container.claim.as_ref());
+        if claim.is_some_and(|claim| claim.awaits_kill_reason) {
+            self.stop_awaiting_kill_reason(key);
+            self.release_claim(key);
+        }
         self.set_resumes(key, false);
     }
 

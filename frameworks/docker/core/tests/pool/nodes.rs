@@ -160,6 +160,35 @@ fn drain_and_reactivate(seconds: u64, restarts_front: bool, first_heard: TaskSta
     assert_eq!(world.agents[0].tasks.len(), 1);
 }
 
+/// The engine's report comes through the tunnel, but the update comes from the master, which may be cut off.
+#[test]
+fn a_container_starts_again_although_the_update_of_its_drain_comes_late() {
+    for (restarts_front, is_stopped_by_owner) in [(false, false), (true, false), (false, true), (true, true)] {
+        let mut world = World::new();
+        let web = world.run(Placement { has_restart_policy: true, ..container("web", 100) });
+        let agent = &mut world.agents[0];
+        agent.is_connected = false;
+        agent.containers.get_mut(&web.key.0).unwrap().is_interrupted = Some(true);
+        let task = agent.tasks[&web.key.0].info.id.clone();
+        agent.kill(&task);
+        let mut update = agent.updates.pop_back().unwrap();
+        update.mark_drained();
+        world.rescind(0);
+        world.pass(8);
+        if is_stopped_by_owner {
+            assert!(world.view().containers[&web.key].may_resume());
+            world.ask(Command::StayStopped(web.key.clone())).unwrap();
+        }
+        if restarts_front {
+            world.restart_front();
+        }
+        world.events.push_back(proto_types::SchedulerEvent::Update(update));
+        world.agents[0].is_connected = true;
+        world.pass(30);
+        assert_eq!(world.view().containers[&web.key].state.runs(), !is_stopped_by_owner, "{restarts_front}");
+    }
+}
+
 /// Drains a container's agent and returns it to service. The front's request to start the container is lost.
 fn lose_the_start_after_a_drain(world: &mut World) -> Key {
     let web = world.run(Placement { has_restart_policy: true, ..container("web", 100) });

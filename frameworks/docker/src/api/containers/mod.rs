@@ -65,7 +65,7 @@ async fn pass_watched(call: &Call, mut request: Request, complete: oneshot::Send
     if ["attach", "archive", "unpause"].contains(&call.action) {
         privileged::check_use(call, &container).await?;
     }
-    if container.resumes && ["stop", "kill"].contains(&call.action) {
+    if container.may_resume() && ["stop", "kill"].contains(&call.action) {
         call.term.ask(Command::StayStopped(container.key.clone())).await?;
     }
     // Only an upload has a body.

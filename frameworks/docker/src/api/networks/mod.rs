@@ -218,7 +218,7 @@ async fn builtin(call: &Call) -> Vec<Value> {
 /// Whether one of its containers runs, is being created or started, or waits to start again after a drain.
 fn is_used(view: &View, network: &Network) -> bool {
     view.network_users(&network.id)
-        .any(|container| container.is_active() || container.id.is_empty() || container.resumes)
+        .any(|container| container.is_active() || container.id.is_empty() || container.may_resume())
 }
 
 fn listed(call: &Call) -> Vec<Listed> {

@@ -91,7 +91,7 @@ impl World {
         // A stop that meets a drain may lose against it.
         let is_certain = runs && !engine.is_interrupted(&key.0) && !container.resumes;
         self.checker.container_wanted(&key.0, is_certain.then_some(Wish::Stopped));
-        if container.resumes {
+        if container.may_resume() {
             self.ask_docker(index, Command::StayStopped(key.clone()), None);
         }
         self.stop_container(machine, &key.0);
