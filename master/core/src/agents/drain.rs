@@ -2,7 +2,7 @@
 
 use crate::{LogIndex, Master, agents::Agent, effect::AgentState, state::timers::Timer};
 use proto_types::{
-    AgentId, FrameworkId, KillPolicy, Principal, TaskId, TaskKey, TaskStatus,
+    AgentId, FrameworkId, KillPolicy, Principal, TaskId, TaskKey,
     agent::{AdminState, Drain},
     drain::DrainPolicy,
     link::{KillCause, ToAgent},
@@ -212,17 +212,6 @@ impl Master {
         };
         let waits = |drain: Drain| drain.mark_gone && !is_overdue(agent, drain) && !agent.tasks.is_empty();
         agent.is_idle() && !agent.duty.drain().is_some_and(waits)
-    }
-
-    /// Sets the reason of a KILLING or KILLED update to `AgentDraining` if the agent drains.
-    ///
-    /// The agent usually sets this reason itself. It does not if the framework has requested the kill, if the agent has
-    /// restarted since the kill, or if the agent has version 0.5.
-    pub(crate) fn with_drain_reason(&self, agent: &AgentId, mut status: TaskStatus) -> TaskStatus {
-        if self.agents.get(agent).is_some_and(|agent| agent.duty.drain().is_some()) {
-            status.mark_drained();
-        }
-        status
     }
 }
 

@@ -105,9 +105,9 @@ impl Master {
         taken: &mut RegisteredTasks,
     ) {
         for status in &mut held.unacknowledged {
-            self.drop_if_machine_fault(status);
+            self.add_known_cause(id, &held.key, status);
         }
-        self.drop_if_machine_fault(&mut held.latest);
+        self.add_known_cause(id, &held.key, &mut held.latest);
         let Some(framework) = self.frameworks.change(&held.key.framework) else { return };
         let completed = framework.completed_views.contains_key(&held.key.task);
         if framework.tasks.get(&held.key.task).map_or(completed, |known| known.agent != *id) {

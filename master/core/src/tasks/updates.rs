@@ -54,18 +54,28 @@ impl Master {
             }
             let output = status.take_output().map(|output| ((key.task.clone(), status.sequence), output));
             frameworks.entry(key.framework.clone()).or_default().extend(output);
-            // If the master has killed the task to meet another role's guarantee, the update must say so. The agent
-            // normally adds that reason itself. It does not if it has version 0.3, or has restarted since the kill.
-            if self.planner.is_reclaimed(&key) {
-                status.mark_reclaimed();
-            }
-            self.drop_if_machine_fault(&mut status);
-            self.queue_agent_update(&key, self.with_drain_reason(agent, status));
+            self.add_known_cause(agent, &key, &mut status);
+            self.queue_agent_update(&key, status);
             self.sync_accounts(&key);
         }
         self.acknowledge_to_agent(agent, to_acknowledge);
         for (framework, outputs) in frameworks {
             self.send_updates_with(&framework, &outputs);
+        }
+    }
+
+    /// Adds the master's knowledge of why a task stops to a status from its agent. Every such status passes through
+    /// here, whether it arrives as an update or with a registration.
+    ///
+    /// The agent usually names a reclaim or a drain itself. It does not if it has restarted since the kill, or if its
+    /// version is too old. It does not name a drain either if the framework has requested the kill.
+    pub(crate) fn add_known_cause(&self, agent: &AgentId, key: &TaskKey, status: &mut TaskStatus) {
+        if self.planner.is_reclaimed(key) {
+            status.mark_reclaimed();
+        }
+        self.drop_if_machine_fault(status);
+        if self.agents.get(agent).is_some_and(|agent| agent.duty.drain().is_some()) {
+            status.mark_drained();
         }
     }
 

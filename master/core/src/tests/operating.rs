@@ -246,6 +246,23 @@ fn a_drained_agent_has_no_task_and_no_offer_until_it_is_reactivated() {
 }
 
 #[test]
+fn updates_that_arrive_with_a_registration_name_the_drain() {
+    for fails_over in [false, true] {
+        let (mut world, mut scheduler, agent, key) = running();
+        world.operate(drain(&agent.id)).unwrap();
+        if fails_over {
+            scheduler = again(&mut world, &scheduler);
+        }
+        let mut held = world.held(&key, "cpus:1", TaskState::Killed, &[2, 3]);
+        held.unacknowledged[0].state = TaskState::Killing;
+        world.register(Some(&agent.id), "cpus:4", vec![held]);
+        let told = reasons(&world, &scheduler);
+        let because = Some(Reason::AgentDraining);
+        assert!(told.ends_with(&[(TaskState::Killing, because), (TaskState::Killed, because)]), "{told:?}");
+    }
+}
+
+#[test]
 fn kills_are_repeated_until_the_task_is_over_or_the_agent_reactivated() {
     let (mut world, scheduler, agent, key) = running();
     world.operate(drain(&agent.id)).unwrap();
