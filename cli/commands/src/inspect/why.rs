@@ -5,16 +5,16 @@ mod served;
 use crate::{
     lookup::{Object, Owner, Scope, Tasks, agent_name, look_up, search_tasks},
     master_option::MasterOption,
-    output, usage,
+    output,
 };
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use proffer_framework::{
     Explanation, Refusal,
     operator::{Operator, OperatorError, v1},
 };
 use serde_json::Value;
-use served::{Served, explain_served};
+use served::{Outage, Served, explain_served};
 use std::process::ExitCode;
 
 /// What `why` takes.
@@ -64,12 +64,7 @@ async fn explain(operator: &mut Operator, subject: &str) -> Result<Explained> {
     match operator.explain_task(subject).await {
         // Without `view`, unknown tasks are refused too. The name may still be the caller's job, app or role.
         Err(refusal @ OperatorError::Refused(Refusal::Unauthorized(_))) => {
-            let error = match explain_served(operator, subject, None).await? {
-                Served::Explained(explained) => return Ok(explained),
-                Served::Unknown => refusal.into(),
-                Served::Unanswered(outage) => usage(outage),
-            };
-            return Ok(operator.explain_role(subject).await.or(Err(error))?.into());
+            return explain_without_view(operator, subject, refusal).await;
         }
         Err(OperatorError::Refused(Refusal::NotFound(_) | Refusal::Invalid { .. })) => {}
         answer => return Ok(answer?.into()),
@@ -78,20 +73,44 @@ async fn explain(operator: &mut Operator, subject: &str) -> Result<Explained> {
         Err(OperatorError::Refused(Refusal::NotFound(_) | Refusal::Invalid { .. })) => {}
         answer => return Ok(answer?.into()),
     }
-    let outage = match explain_served(operator, subject, None).await? {
+    let outages = match explain_served(operator, subject, None).await? {
         Served::Explained(explained) => return Ok(explained),
-        Served::Unknown => None,
-        Served::Unanswered(outage) => Some(outage),
+        Served::Unexplained(outages) => outages,
     };
-    match (search_tasks(operator, subject, Scope::Tasks).await?, outage) {
-        (Some(tasks), None) => explain_tasks(operator, &tasks, subject).await,
-        (Some(tasks), Some(outage)) => {
-            warn_of(&outage);
-            explain_first_task(operator, &tasks, subject).await
-        }
-        (None, Some(outage)) => Err(usage(outage)),
-        (None, None) => bail!("there is no agent, framework, task, role, app or job {subject}"),
+    let missing = anyhow!("there is no agent, framework, task, role, app or job {subject}");
+    explain_by_task_name(operator, subject, outages, missing).await
+}
+
+/// Asks about the caller's own job, app, role or task. Fails with the master's `refusal` if there is none.
+async fn explain_without_view(operator: &mut Operator, subject: &str, refusal: OperatorError) -> Result<Explained> {
+    let outages = match explain_served(operator, subject, None).await? {
+        Served::Explained(explained) => return Ok(explained),
+        Served::Unexplained(outages) => outages,
+    };
+    match operator.explain_role(subject).await {
+        Ok(explanation) => Ok(explanation.into()),
+        Err(_) => explain_by_task_name(operator, subject, outages, refusal.into()).await,
     }
+}
+
+/// Explains the tasks of a name that no framework has explained. Without such tasks, this fails with the first outage,
+/// or else with `missing`.
+async fn explain_by_task_name(
+    operator: &mut Operator,
+    subject: &str,
+    outages: Vec<Outage>,
+    missing: anyhow::Error,
+) -> Result<Explained> {
+    let Some(tasks) = search_tasks(operator, subject, Scope::Tasks).await? else {
+        return Err(outages.into_iter().next().map_or(missing, |outage| outage.error));
+    };
+    let (own, others): (Vec<_>, Vec<_>) = outages.iter().partition(|outage| outage.framework == tasks.framework);
+    for outage in others {
+        eprintln!("proffer: warning: {}", outage.error);
+    }
+    let Some(outage) = own.first() else { return explain_tasks(operator, &tasks, subject).await };
+    warn_of(outage);
+    explain_first_task(operator, &tasks, subject).await
 }
 
 async fn explain_agent(operator: &mut Operator, agent: &v1::AgentRecord) -> Result<Explained> {
@@ -114,16 +133,19 @@ async fn explain_tasks(operator: &mut Operator, tasks: &Tasks, name: &str) -> Re
     if let Some(owner) = owner {
         match explain_served(operator, owner, Some(&tasks.framework)).await? {
             Served::Explained(explained) => return Ok(explained),
-            Served::Unknown => {}
-            Served::Unanswered(outage) => warn_of(&outage),
+            Served::Unexplained(outages) => {
+                if let Some(outage) = outages.first() {
+                    warn_of(outage);
+                }
+            }
         }
     }
     explain_first_task(operator, tasks, name).await
 }
 
 /// Says that a task's state stands in for the answer of its framework. Its job or app may be in another state.
-fn warn_of(outage: &str) {
-    eprintln!("proffer: warning: {outage}. The master only knows this about a task of that name:");
+fn warn_of(outage: &Outage) {
+    eprintln!("proffer: warning: {}. The master only knows this about a task of that name:", outage.error);
 }
 
 async fn explain_first_task(operator: &mut Operator, tasks: &Tasks, name: &str) -> Result<Explained> {
