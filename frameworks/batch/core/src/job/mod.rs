@@ -295,6 +295,16 @@ impl Job {
         if self.is_over() { self.tally.worst() } else { None }
     }
 
+    /// The time from which the job's run time counts, in milliseconds since 1970. An array counts from its first
+    /// launch. Another job counts from the start of its last attempt, as in the listings.
+    #[must_use]
+    pub fn start_ms(&self) -> Option<u64> {
+        if self.spec.array.is_some() {
+            return self.begun_ms;
+        }
+        self.elements.get(&0)?.start_ms()
+    }
+
     /// When the job ended, in milliseconds since 1970.
     #[must_use]
     pub fn ended_ms(&self) -> Option<u64> {

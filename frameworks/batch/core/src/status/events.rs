@@ -95,7 +95,7 @@ impl Batch {
         self.retries_recorded.remove(&job.id);
         self.account_unstarted(job);
         let (Some(outcome), Some(ended_ms)) = (job.outcome(), job.ended_ms()) else { return };
-        let took = job.begun_ms.map(|begun| format!(" after {}", between(begun, ended_ms))).unwrap_or_default();
+        let took = job.start_ms().map(|start| format!(" after {}", between(start, ended_ms))).unwrap_or_default();
         let why = job.why_ended().map(|why| format!(": {why}")).unwrap_or_default();
         let event = self.event(job, "job_ended", ended_ms, &format!("ended as {}{took}{why}", outcome.name()));
         let is_failure = !matches!(outcome, Outcome::Completed | Outcome::Cancelled);

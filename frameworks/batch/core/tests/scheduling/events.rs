@@ -24,7 +24,7 @@ fn a_job_is_followed_from_its_submission_to_its_end() {
         "Job 1 (train) started on a after waiting 0 s",
         "Job 1 (train) ended as FAILED and is retried in 2 s: exit code 3",
         "Job 1 (train) started again on a",
-        "Job 1 (train) ended as FAILED after 10 s: exit code 3",
+        "Job 1 (train) ended as FAILED after 8 s: exit code 3",
     ];
     assert_eq!(summaries(&world), wanted);
     assert!(world.events[..3].is_sorted_by_key(|event| &event.id), "ids order the events of one millisecond");
@@ -33,6 +33,19 @@ fn a_job_is_followed_from_its_submission_to_its_end() {
     assert_eq!((world.job(job).requested.cpus_milli, world.view().unended().count()), (0, 0));
     world.ask(Command::Requeue { job, elements: None }).unwrap();
     assert_eq!((world.events[5].kind, world.view().unended().count()), ("job_requeued", 1));
+}
+
+#[test]
+fn the_wait_for_a_retry_is_no_run_time() {
+    let mut world = World::new(&[("a", "cpus:1;mem:512")]);
+    let job = world.submit("ann", r#"{"command": ["train"], "retries": 1}"#);
+    world.ask(Command::Hold(job)).unwrap();
+    world.end("1.1.0", TaskState::Failed, None);
+    world.pass(20);
+    world.ask(Command::Cancel { job, elements: None }).unwrap();
+    world.settle();
+    let end = summaries(&world).pop().unwrap();
+    assert!(end.starts_with("Job 1 (train) ended as CANCELLED: "), "{end}");
 }
 
 #[test]

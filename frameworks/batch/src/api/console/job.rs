@@ -99,13 +99,17 @@ async fn why(context: &PageContext, job: &Job) -> Option<String> {
 
 fn summary(job: &Job) -> String {
     let now_ms = now().wall.0;
-    match (job.begun_ms, job.ended_ms()) {
-        (Some(begun), Some(ended)) => {
-            format!("ran for {}, ended {} ago", cells::between(begun, ended), cells::between(ended, now_ms))
-        }
-        (None, Some(ended)) => format!("never started, ended {} ago", cells::between(ended, now_ms)),
-        (Some(begun), None) => format!("first started {} ago", cells::between(begun, now_ms)),
-        (None, None) => format!("submitted {} ago", cells::between(job.submitted_ms, now_ms)),
+    let Some(ended_ms) = job.ended_ms() else {
+        return match job.begun_ms {
+            Some(begun) => format!("first started {} ago", cells::between(begun, now_ms)),
+            None => format!("submitted {} ago", cells::between(job.submitted_ms, now_ms)),
+        };
+    };
+    let ago = cells::between(ended_ms, now_ms);
+    match job.start_ms() {
+        Some(start) => format!("ran for {}, ended {ago} ago", cells::between(start, ended_ms)),
+        None if job.begun_ms.is_some() => format!("ended {ago} ago while it waited for another attempt"),
+        None => format!("never started, ended {ago} ago"),
     }
 }
 

@@ -67,7 +67,7 @@ pub(super) async fn ended(mut context: PageContext) -> Result<Response, Failure>
         List::new(&context.request, &["Job", "State", "User", "Ended", "Ran for", "Reason"], "No job has ended.");
     let row = |job: &Job| {
         let ended_ms = job.ended_ms().unwrap_or_default();
-        let ran = job.begun_ms.map(|begun| cells::between(begun, ended_ms)).unwrap_or_default();
+        let ran = job.start_ms().map(|start| cells::between(start, ended_ms)).unwrap_or_default();
         let rest = [Cell::time(ended_ms), Cell::number(ran), cells::sentence(job.why_ended())];
         leading_cells(job).into_iter().chain(rest).collect()
     };
@@ -111,7 +111,7 @@ fn queue_row(context: &PageContext, job: &Job, used: Option<&v1::Usage>, problem
     if job.spec.array.is_some() {
         state = state.note(format!("{} of {} ended", job.tally.over(), job.tally.total));
     }
-    let since_ms = job.begun_ms.filter(|_| runs).unwrap_or(job.submitted_ms);
+    let since_ms = job.start_ms().filter(|_| runs).unwrap_or(job.submitted_ms);
     let (cpus, memory) = match runs {
         true => (Cell::cpus(used, job.requested.cpus_milli), Cell::memory(used, job.requested.memory_bytes)),
         false => (Cell::none(), Cell::none()),
