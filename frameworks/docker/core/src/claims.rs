@@ -2,9 +2,13 @@
 //!
 //! A claim that is launched at a container's creation has its key as id. Later ones add a dot and random digits.
 
-use crate::{Action, Claim, ClaimState, Container, Key, Pool, Refusal, containers::SETTLE, store::Object};
+use crate::{
+    Action, Claim, ClaimState, Container, Key, Pool, Refusal,
+    containers::{SETTLE, StopNews},
+    store::Object,
+};
 use proto_types::{
-    AgentId, Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query, status::Reason, time::Monotonic,
+    AgentId, Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query, time::Monotonic,
 };
 use std::{collections::BTreeMap, ops::Bound, time::Duration};
 
@@ -52,36 +56,15 @@ impl Pool {
         self.change(key, |container| container.claim.iter_mut().for_each(|claim| claim.state = state));
     }
 
-    /// Learns from the first update about a kill whether a drain has stopped the container. An engine takes that stop
-    /// for the owner's wish, and would never restart the container.
-    fn note_kill_reason(&mut self, key: &Key, status: &TaskStatus) {
-        let Some(container) = self.view.containers.get(key) else { return };
-        let Some(claim) = container.claim.as_ref().filter(|claim| claim.task == status.task) else { return };
-        // The front also ends idle claims itself. Such a kill stops no container, even during a drain.
-        let is_news = claim.state != ClaimState::Ending || claim.awaits_kill_reason;
-        if !is_news || !matches!(status.state, TaskState::Killing | TaskState::Killed) {
-            return;
-        }
-        let can_resume = container.has_restart_policy && container.state != crate::ContainerState::Created;
-        self.stop_awaiting_kill_reason(key);
-        if can_resume && status.reason == Some(Reason::AgentDraining) {
-            self.set_resumes(key, true);
-        }
-    }
-
-    pub(crate) fn stop_awaiting_kill_reason(&mut self, key: &Key) {
-        self.change(key, |container| {
-            if let Some(claim) = &mut container.claim {
-                claim.awaits_kill_reason = false;
-            }
-        });
-    }
-
     pub(crate) fn on_update(&mut self, status: TaskStatus) {
         let key = key_of(&status.task);
         let now = self.now.monotonic;
         let has_ended = status.state.is_terminal() || status.state == TaskState::Unknown;
-        self.note_kill_reason(&key, &status);
+        if let Some(news) = StopNews::of_update(&status)
+            && self.claim_state(&key, &status.task).is_some()
+        {
+            self.note_stop(&key, news);
+        }
         match (self.claim_state(&key, &status.task), status.state) {
             _ if has_ended => {
                 let why = if status.message.is_empty() { status.state.name() } else { &status.message };
@@ -163,8 +146,7 @@ impl Pool {
         let Some(task) = found.map(|(task, _)| task.clone()) else { return false };
         self.claims.orphans.remove(&task);
         self.change(key, |container| {
-            container.claim =
-                Some(Claim { task, state: ClaimState::Held, lacks_ports: false, awaits_kill_reason: false })
+            container.claim = Some(Claim { task, state: ClaimState::Held, lacks_ports: false, stop: None })
         });
         true
     }

@@ -2,7 +2,7 @@
 
 use crate::{
     Action, Answer, ClaimState, Command, Container, ContainerState, Key, Pool, Refusal, RequestId,
-    containers::{SETTLE, START_WITHIN},
+    containers::{SETTLE, START_WITHIN, StopNews},
     names,
     restore::News,
     store::Object,
@@ -74,6 +74,7 @@ impl Pool {
             Command::StartFailed(key) => self.start_failed(&key),
             Command::StartAnswered { id, error } => self.on_start_answered(&id, error.as_deref()),
             Command::StayStopped(key) => self.stay_stopped(&key),
+            Command::StopFailed(key) => self.note_stop(&key, StopNews::StopWithdrawn),
             Command::Removed(key) => self.forget_removed(&key),
             Command::Rename { key, name } => self.rename(&key, &name)?,
             Command::SetRestartPolicy { key, has_restart_policy } => {

@@ -74,9 +74,11 @@ pub enum Command {
         id: String,
         error: Option<String>,
     },
-    /// The owner has stopped a container that a drain had already stopped. The container no longer starts again by
-    /// itself.
+    /// The owner stops a container with a restart policy, so it must not start again after a drain. Send this before
+    /// you ask the engine.
     StayStopped(Key),
+    /// The engine has not carried out the stop that [`Self::StayStopped`] has announced.
+    StopFailed(Key),
     /// The engine has removed the container, or does not know it.
     Removed(Key),
     /// Changes a container's name in the core. Send this before you ask the engine to rename the container. If the

@@ -40,6 +40,8 @@ pub use input::{Command, Input, Placement, RequestId};
 pub use inventory::{FoundVolume, Inventory};
 pub use pool::Pool;
 pub use protocol::{Engine, Image, NodeReport, ReportedContainer};
-pub use records::{Claim, ClaimState, Container, ContainerState, Key, Network, Port, PortRequest, Protocol, Volume};
+pub use records::{
+    Claim, ClaimState, Container, ContainerState, Key, Network, Port, PortRequest, Protocol, Stop, Volume,
+};
 pub use tags::{Tag, TagChange, TaggedImage};
 pub use view::{Node, NodeState, View};

@@ -90,10 +90,18 @@ pub struct Claim {
     /// Whether another container held one of the ports when the claim was launched. Such a claim is replaced when its
     /// container starts.
     pub lacks_ports: bool,
-    /// Whether the agent has reported that a kill of this claim stopped the container, and no update has given the
-    /// reason yet. The report comes through the tunnel, and can be much earlier than the update from the master.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub awaits_kill_reason: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stop: Option<Stop>,
+}
+
+/// What the front knows about a stop of a claim's container.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Stop {
+    /// A kill of the claim stops the container, and no update has given the reason yet.
+    AwaitsReason,
+    /// The owner has stopped the container, or the front has given up starting it. A drain does not undo that.
+    Final,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -204,12 +212,6 @@ impl Container {
     #[must_use]
     pub const fn is_active(&self) -> bool {
         self.state.runs() || self.is_starting
-    }
-
-    /// Whether the front may start the container again by itself, so that it must hear of the owner's stop.
-    #[must_use]
-    pub fn may_resume(&self) -> bool {
-        self.resumes || self.claim.as_ref().is_some_and(|claim| claim.awaits_kill_reason)
     }
 }
 

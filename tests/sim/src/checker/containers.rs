@@ -14,6 +14,8 @@ pub(crate) const OWNER: &str = "ann";
 pub(crate) enum Wish {
     Running,
     Stopped,
+    /// Only the front's store has this stop. The machine may take the container for interrupted.
+    StoppedUntilRestore,
 }
 
 #[derive(Debug, Default)]
@@ -37,9 +39,13 @@ impl Checker {
         };
     }
 
+    pub(crate) fn front_is_restored(&mut self) {
+        self.containers.wishes.retain(|_, wish| *wish != Wish::StoppedUntilRestore);
+    }
+
     pub(crate) fn front_starts_container(&mut self, key: &str) {
         self.containers.resumed += 1;
-        if self.containers.wishes.get(key) == Some(&Wish::Stopped) {
+        if matches!(self.containers.wishes.get(key), Some(Wish::Stopped | Wish::StoppedUntilRestore)) {
             self.violate(Invariant::AStoppedContainerStaysStopped, format!("{key} is started"));
         }
     }

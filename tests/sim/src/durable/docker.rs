@@ -63,6 +63,9 @@ impl World {
         let gone: Vec<AgentId> =
             view.nodes.keys().filter(|id| !view.gone.contains(*id)).filter(is_gone).cloned().collect();
         let all_gone: Vec<AgentId> = self.model.agents.keys().filter(is_gone).cloned().collect();
+        if view.awaits_agents() {
+            self.checker.front_is_restored();
+        }
         self.checker.containers.unknown_agents.extend(all_gone);
         self.send_known_agents(index);
         for machine in (0..self.agents.len() as u32).map(AgentIndex) {

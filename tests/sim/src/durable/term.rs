@@ -1,6 +1,6 @@
 //! A core with its pending writes. Actions and views wait until the commits before them are stored.
 
-use super::{docker::Tunnel, probes::Probes, users::Start};
+use super::{docker::Tunnel, probes::Probes, users::EngineRequest};
 use crate::kernel::{hosts::AgentIndex, time::Time};
 use batch_core::Batch;
 use durable_core::{CommitNumber, Effect, Machine, ObjectWrite};
@@ -45,8 +45,8 @@ pub struct Term {
     /// When the batch framework may get the list of agents again.
     pub(super) agents_due: Time,
     pub(super) tunnels: BTreeMap<AgentIndex, Tunnel>,
-    /// The Docker front's requests that start a container when they are answered.
-    pub(super) starts: BTreeMap<docker_front_core::RequestId, Start>,
+    /// The Docker front's requests that go on to an engine when they are answered.
+    pub(super) engine_requests: BTreeMap<docker_front_core::RequestId, EngineRequest>,
     views: VecDeque<(CommitNumber, View)>,
     held: VecDeque<(Option<CommitNumber>, Action)>,
     unsent: Vec<ObjectWrite>,
@@ -75,7 +75,7 @@ impl Term {
             checks_since: None,
             agents_due: Time::default(),
             tunnels: BTreeMap::new(),
-            starts: BTreeMap::new(),
+            engine_requests: BTreeMap::new(),
             views: VecDeque::new(),
             held: VecDeque::new(),
             unsent: Vec::new(),

@@ -3,8 +3,10 @@
 mod name_conflicts;
 mod reports;
 mod review;
+mod stops;
 
 pub(crate) use reports::signed_labels;
+pub(crate) use stops::StopNews;
 
 use crate::{
     Container, ContainerState, Key, Pool, Refusal, RequestId,

@@ -1,9 +1,7 @@
 //! Follows what engines report about containers, and rebuilds missing records from their labels.
 
-use super::{APPEAR_WITHIN, Progress, SETTLE};
-use crate::{
-    Action, Amounts, ClaimState, Container, ContainerState, Key, Network, Pool, Port, ReportedContainer, store::Object,
-};
+use super::{APPEAR_WITHIN, Progress, SETTLE, StopNews};
+use crate::{Action, Amounts, Container, ContainerState, Key, Network, Pool, Port, ReportedContainer, store::Object};
 use docker_front_api::labels;
 use proto_types::{AgentId, Labels};
 use serde::{Deserialize, Serialize};
@@ -130,11 +128,12 @@ impl Pool {
         }
         // A container that is just being stopped still runs, so its next report decides.
         let is_stopping = reported.state.runs() && reported.is_interrupted == Some(true);
-        let is_newly_interrupted = known.state.runs() && reported.is_interrupted == Some(true);
+        if known.state.runs() && reported.is_interrupted == Some(true) {
+            self.note_stop(&key, StopNews::Killed);
+        } else if reported.state.runs() && !is_stopping {
+            self.note_stop(&key, StopNews::Runs);
+        }
         self.change(&key, |container| {
-            if let Some(claim) = container.claim.as_mut().filter(|claim| claim.state != ClaimState::Ending) {
-                claim.awaits_kill_reason |= is_newly_interrupted;
-            }
             if container.is_restored && !is_stopping {
                 container.is_restored = false;
                 container.resumes = reported.is_interrupted.unwrap_or(container.resumes);

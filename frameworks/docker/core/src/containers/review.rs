@@ -1,7 +1,7 @@
 //! Compares a container with its claim, and does what is due. It runs after each change of a container, and at the
 //! container's next deadline.
 
-use super::{Progress, SETTLE, START_WITHIN};
+use super::{Progress, SETTLE, START_WITHIN, StopNews};
 use crate::{Action, Answer, ClaimState, Container, Key, Pool, Refusal, claims::REPEAT_AFTER};
 use proto_types::{time::Monotonic, wording::span};
 use std::time::Duration;
@@ -155,12 +155,9 @@ impl Pool {
         if self.containers.progress.get(key).is_some_and(|progress| progress.start_at.is_some()) {
             self.start_failed(key);
         }
-        // The late update of a drain must not undo this decision.
-        let claim = self.view.containers.get(key).and_then(|container| container.claim.as_ref());
-        if claim.is_some_and(|claim| claim.awaits_kill_reason) {
-            self.stop_awaiting_kill_reason(key);
-            self.release_claim(key);
-        }
+        self.note_stop(key, StopNews::StaysStopped);
+        // The machine's record of an interruption is older than this decision.
+        self.change(key, |container| container.is_restored = false);
         self.set_resumes(key, false);
     }
 
@@ -199,11 +196,12 @@ impl Pool {
     fn review_starts(&mut self, container: &Container, deadlines: &mut Deadlines) {
         let key = &container.key;
         let Some((_, deadline)) = self.progress(key).starts.first().copied() else { return };
-        let is_held =
-            container.claim.as_ref().is_some_and(|claim| claim.state == ClaimState::Held && !claim.lacks_ports);
+        let claim = container.claim.as_ref().filter(|claim| !claim.is_killed());
+        let is_held = claim.is_some_and(|claim| claim.state == ClaimState::Held && !claim.lacks_ports);
         if let Err(refusal) = self.view.ready(&container.agent) {
             self.refuse_starts(key, &refusal);
-        } else if is_held || (container.state.runs() && container.claim.is_some()) {
+        } else if is_held || (container.state.runs() && claim.is_some()) {
+            self.note_stop(key, StopNews::StopWithdrawn);
             let until = deadlines.now + START_WITHIN;
             let progress = self.progress(key);
             progress.starting_until = until;
@@ -273,7 +271,7 @@ impl Pool {
         let progress = self.progress(&container.key);
         let is_due = match claim.state {
             ClaimState::Ending => deadlines.has_passed(progress.kill_at),
-            _ if has_starts => claim.lacks_ports,
+            _ if has_starts => claim.lacks_ports || claim.is_killed(),
             // It starts as soon as the node executor confirms this claim.
             _ if container.resumes => false,
             _ => deadlines.has_passed(progress.hold_until),

@@ -1,7 +1,7 @@
 //! Says with numbers why a container has found no room.
 
 use super::{offers::covers, ports::PortShortage, queue::NewContainer, room::Room};
-use crate::{Amounts, ClaimState, Container, Node, Pool, Refusal, amounts::describe};
+use crate::{Amounts, Container, Node, Pool, Refusal, amounts::describe};
 use access::Owner;
 use framework_core::Packing;
 use proto_types::{AgentId, Scalar, wording::count};
@@ -67,10 +67,10 @@ impl Pool {
     pub(crate) fn why_unclaimed(&self, container: &Container) -> String {
         let name = self.view.hostname(&container.agent);
         let failure = self.containers.progress.get(&container.key).map_or("", |progress| &progress.failures.1);
-        match container.claim.as_ref().map(|claim| claim.state) {
+        match &container.claim {
             _ if !self.view.subscribed => NO_MASTER.to_owned(),
             _ if !failure.is_empty() => format!("its last claim on {name} failed: {failure}"),
-            Some(ClaimState::Ending) => format!("its last claim on {name} has not ended yet"),
+            Some(claim) if claim.is_killed() => format!("its last claim on {name} has not ended yet"),
             Some(_) => format!("agent {name} has not confirmed its claim"),
             None => {
                 let nodes: Vec<&Node> = self.view.nodes.get(&container.agent).map(AsRef::as_ref).into_iter().collect();

@@ -171,8 +171,7 @@ impl Pool {
         task.options.pinned_gpus = container.gpus.iter().filter_map(|gpu| gpu.parse().ok()).collect();
         task.options.avoided_gpus = self.avoided_gpus(container);
         task.data = container.key.0.clone().into_bytes();
-        let claim =
-            Claim { task: task.id.clone(), state: ClaimState::Launched, lacks_ports, awaits_kill_reason: false };
+        let claim = Claim { task: task.id.clone(), state: ClaimState::Launched, lacks_ports, stop: None };
         let offered = self.offers.held.get_mut(&container.agent)?;
         offered.room.left = left;
         offered.tasks.push(Arc::new(task));

@@ -11,6 +11,7 @@ mod ports;
 mod restores;
 mod scale;
 mod sharing;
+mod stops;
 mod store;
 mod tags;
 mod timers;

@@ -14,6 +14,7 @@ mod ports;
 mod privileged;
 mod references;
 pub(super) mod runs;
+mod stop;
 pub(super) mod temporary;
 
 pub(crate) use copied_files::describe_copied;
@@ -22,6 +23,7 @@ pub(crate) use create::create;
 pub(crate) use exec::{Execs, exec, pass_exec};
 pub(crate) use lifecycle::{prune, remove, rename, start, update};
 pub(crate) use list::{inspect, list, listed};
+pub(crate) use stop::stop;
 
 use super::{
     Call, Failure,
@@ -64,9 +66,6 @@ async fn pass_watched(call: &Call, mut request: Request, complete: oneshot::Send
     let container = find(call, &call.name)?;
     if ["attach", "archive", "unpause"].contains(&call.action) {
         privileged::check_use(call, &container).await?;
-    }
-    if container.may_resume() && ["stop", "kill"].contains(&call.action) {
-        call.term.ask(Command::StayStopped(container.key.clone())).await?;
     }
     // Only an upload has a body.
     if request.method() != Method::PUT {

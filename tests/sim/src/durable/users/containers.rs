@@ -17,11 +17,11 @@ use proto_types::AgentId;
 /// The user runs no further container while there are so many.
 const CONTAINERS_MAX: usize = 8;
 
-/// A start that waits for its claim.
+/// A request that goes to an engine once the core has answered.
 #[derive(Debug)]
-pub(crate) struct Start {
-    key: Key,
-    agent: AgentId,
+pub(crate) enum EngineRequest {
+    Start(Key, AgentId),
+    Stop(Key, AgentId),
 }
 
 impl World {
@@ -53,11 +53,11 @@ impl World {
         self.settle_term(index);
     }
 
-    fn ask_docker(&mut self, index: SchedulerIndex, command: Command, start: Option<Start>) {
+    fn ask_docker(&mut self, index: SchedulerIndex, command: Command, next: Option<EngineRequest>) {
         let request = RequestId(self.next_request());
         self.kernel.note(format_args!("request {}: {command:?}", request.0));
-        if let Some((term, start)) = self.term_mut(index).zip(start) {
-            term.starts.insert(request, start);
+        if let Some((term, next)) = self.term_mut(index).zip(next) {
+            term.engine_requests.insert(request, next);
         }
         self.give_docker(index, Input::Command { request, command });
     }
@@ -80,20 +80,26 @@ impl World {
     }
 
     fn ask_to_start(&mut self, index: SchedulerIndex, container: &docker_front_core::Container) {
-        let start = Start { key: container.key.clone(), agent: container.agent.clone() };
+        let start = EngineRequest::Start(container.key.clone(), container.agent.clone());
         self.ask_docker(index, Command::Start(container.key.clone()), Some(start));
     }
 
     fn stop_as_owner(&mut self, index: SchedulerIndex, machine: AgentIndex, container: &docker_front_core::Container) {
         let key = &container.key;
+        if !container.has_restart_policy {
+            return self.stop_at_engine(machine, key);
+        }
+        // The owner may never learn whether the front has stored the stop.
+        self.checker.container_wanted(&key.0, None);
+        let stop = EngineRequest::Stop(key.clone(), container.agent.clone());
+        self.ask_docker(index, Command::StayStopped(key.clone()), Some(stop));
+    }
+
+    fn stop_at_engine(&mut self, machine: AgentIndex, key: &Key) {
         let engine = &self.agent(machine).machine.engine;
         let runs = engine.containers.get(&key.0).is_some_and(|found| found.reported.state.runs());
-        // A stop that meets a drain may lose against it.
-        let is_certain = runs && !engine.is_interrupted(&key.0) && !container.resumes;
-        self.checker.container_wanted(&key.0, is_certain.then_some(Wish::Stopped));
-        if container.may_resume() {
-            self.ask_docker(index, Command::StayStopped(key.clone()), None);
-        }
+        let wish = if runs && !engine.is_interrupted(&key.0) { Wish::Stopped } else { Wish::StoppedUntilRestore };
+        self.checker.container_wanted(&key.0, Some(wish));
         self.stop_container(machine, &key.0);
     }
 
@@ -103,15 +109,19 @@ impl World {
         request: RequestId,
         answer: Result<Answer, Refusal>,
     ) {
-        let start = self.term_mut(index).and_then(|term| term.starts.remove(&request));
-        match (answer, start) {
+        let next = self.term_mut(index).and_then(|term| term.engine_requests.remove(&request));
+        match (answer, next) {
             (Ok(Answer::Placed(placed)), _) => self.create_placed(index, &placed),
-            (Ok(_), Some(Start { key, agent })) => match self.reachable_engine(index, &agent) {
+            (Ok(_), Some(EngineRequest::Start(key, agent))) => match self.reachable_engine(index, &agent) {
                 Some(machine) => {
                     self.checker.container_wanted(&key.0, Some(Wish::Running));
                     self.set_container_state(machine, &key.0, ContainerState::Running);
                 }
                 None => self.ask_docker(index, Command::StartFailed(key), None),
+            },
+            (Ok(_), Some(EngineRequest::Stop(key, agent))) => match self.reachable_engine(index, &agent) {
+                Some(machine) => self.stop_at_engine(machine, &key),
+                None => self.ask_docker(index, Command::StopFailed(key), None),
             },
             (Ok(_), None) => {}
             (Err(refusal), _) => self.kernel.note(format_args!("request {} is refused: {refusal}", request.0)),

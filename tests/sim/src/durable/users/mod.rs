@@ -9,7 +9,7 @@ mod sharing;
 pub(crate) mod stack;
 
 pub use apps::Definition;
-pub(crate) use containers::Start;
+pub(crate) use containers::EngineRequest;
 
 use crate::{kernel::Event, schedulers::behaviour::Behaviour, world::World};
 
