@@ -42,9 +42,9 @@ pub async fn find(operator: &mut Operator) -> Result<Vec<Framework>> {
 }
 
 impl Framework {
-    /// Lets it go on after a restore. Returns its report of that restore, if there was one.
-    pub async fn release(&self) -> Result<Option<String>> {
-        Ok(serde_json::from_slice::<Released>(&self.ask(&Method::POST, RELEASE_PATH).await?)?.report)
+    /// Lets it go on after a restore.
+    pub async fn release(&self) -> Result<Released> {
+        Ok(serde_json::from_slice(&self.ask(&Method::POST, RELEASE_PATH).await?)?)
     }
 
     /// The body of its answer. It waits for a restart or a failover.

@@ -14,7 +14,7 @@ use framework_durable::{backup::Release, proxy::RequestError};
 use membership::Member;
 use proffer_framework::operator::Operator;
 use proffer_proto::v1::{
-    AgentDuty, AgentRecord, AgentState, ExplainSubjectRequest, explain_subject_request::Subject,
+    AgentRecord, AgentState, ExplainSubjectRequest, explain_subject_request::Subject,
     operator_service_client::OperatorServiceClient,
 };
 use proto_types::{AgentId, AgentInfo, problem::Problem};
@@ -27,7 +27,7 @@ const CONTAINER_BYTES: u64 = 1024;
 /// How long a request waits for the master's explanation, or for its list of agents.
 const MASTER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long `proffer backup release` waits for the engines that are connecting.
+/// How long `proffer backup release` waits for the engines of the agents in service.
 const RELEASE_GRACE: Duration = Duration::from_secs(10);
 
 pub(crate) struct Term {
@@ -141,13 +141,21 @@ impl Term {
         records.filter(|record| record.state() == AgentState::Connected).filter_map(described_agent).collect()
     }
 
-    /// The agents that are connected and active, so that nothing keeps a working engine from reporting.
+    /// The agents that answer and are offered, so that nothing keeps a working engine from reporting.
     async fn agents_in_service(&self) -> Result<Vec<AgentId>, RequestError> {
         let Ok(Ok(mut records)) = timeout(MASTER_TIMEOUT, self.operator.clone().agents()).await else {
             return Err(RequestError::unavailable("the master has not listed its agents; try again"));
         };
-        records.retain(|record| record.state() == AgentState::Connected && record.duty() == AgentDuty::Active);
+        records.retain(|record| record.state() == AgentState::Connected && record.silent_since_ms.is_none());
+        records.retain(AgentRecord::is_in_service);
         Ok(records.into_iter().filter_map(|record| AgentId::new(record.id).ok()).collect())
+    }
+
+    /// Starts the node executors, and waits until the restored front needs no report from these agents any more.
+    async fn await_reports(&self, agents: &[AgentId]) {
+        // This fails if no engine is up yet.
+        drop(Box::pin(self.await_engines()).await);
+        drop(self.views().wait_for(|view| !view.awaits_any(agents)).await);
     }
 }
 
@@ -162,12 +170,18 @@ impl Release for Term {
         if self.view().restore_problem().is_none() {
             return Ok(None);
         }
-        let agents = Box::pin(self.agents_in_service()).await?;
-        // An early release must not give up the engines that are about to report. It also works without any engine.
-        drop(timeout(RELEASE_GRACE, Box::pin(self.await_engines())).await);
-        let before = self.view().restore_problem();
-        drop(self.request(|answer| Message::Command { command: Command::Release(agents), answer }).await?);
-        let after = self.view().restore_problem();
-        Ok(before.filter(|problem| after.as_ref() != Some(problem)))
+        let earlier = Box::pin(self.agents_in_service()).await?;
+        // An early release must not give up the engines that are about to report.
+        let _ = timeout(RELEASE_GRACE, self.await_reports(&earlier)).await;
+        // An agent that has left or entered service meanwhile has not had that time.
+        let mut agents = Box::pin(self.agents_in_service()).await?;
+        agents.retain(|agent| earlier.contains(agent));
+        let ended = self.view().restore_problem_of(&agents);
+        drop(self.request(|answer| Message::Command { command: Command::StopAwaiting(agents), answer }).await?);
+        Ok(ended)
+    }
+
+    fn remaining_wait(&self) -> Option<Problem> {
+        self.view().restore_problem()
     }
 }

@@ -21,8 +21,7 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
     for framework in frameworks {
         let name = &framework.name;
         match framework.release().await {
-            Ok(Some(report)) => output::text(&format!("{name}: released. Until now, it reported: {report}"))?,
-            Ok(None) => output::text(&format!("{name}: nothing to release"))?,
+            Ok(released) => output::text(&format!("{name}: {}", outcome(released.report, released.waiting)))?,
             Err(error) => {
                 eprintln!("proffer: cannot release the framework {name}: {}", proffer_client::exit::chain(&*error));
                 code = ExitCode::from(proffer_client::exit::FAILED);
@@ -30,4 +29,28 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
         }
     }
     Ok(code)
+}
+
+fn outcome(report: Option<String>, waiting: Option<String>) -> String {
+    let waiting = waiting.map(|why| format!("{why} `proffer status` says what to do."));
+    match (report, waiting) {
+        (None, None) => "nothing to release".to_owned(),
+        (Some(report), None) => format!("released. Until now, it reported: {report}"),
+        (None, Some(waiting)) => format!("still waits. {waiting}"),
+        (Some(report), Some(waiting)) => {
+            format!("released in part. It no longer reports: {report}\n  It still waits. {waiting}")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_remaining_wait_is_printed() {
+        let lacks = |agent: &str| Some(format!("It lacks {agent}."));
+        assert_eq!(outcome(None, lacks("node2")), "still waits. It lacks node2. `proffer status` says what to do.");
+        assert!(outcome(lacks("node1"), lacks("node2")).contains("node1.\n  It still waits. It lacks node2."));
+    }
 }

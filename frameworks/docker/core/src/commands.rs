@@ -100,7 +100,7 @@ impl Pool {
                 return self.create_volume(owner, &name, is_shared, body).map(Answer::Volume).map(Some);
             }
             Command::RemoveVolume(name) => self.remove_volume(name),
-            Command::Release(agents) => self.update_wait(News::Released(&agents)),
+            Command::StopAwaiting(agents) => self.update_wait(News::Released(&agents)),
             Command::SetTag { name, before, after } => self.set_tag(name, before.as_deref(), after)?,
         }
         Ok(Some(Answer::Done))

@@ -147,7 +147,7 @@ pub enum Command {
         after: Tag,
     },
     /// Stops waiting for the engines of these agents after a restore. The core still takes their later reports.
-    Release(Vec<AgentId>),
+    StopAwaiting(Vec<AgentId>),
 }
 
 /// The parts of a new container that decide on which agent it runs.

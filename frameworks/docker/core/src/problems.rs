@@ -65,9 +65,10 @@ impl View {
         if is_unreported {
             reason.push_str(
                 " It may have containers and volumes that the restored backup lacks. So lists may be incomplete, and \
-                 new volumes and unknown names are refused until its engine reports. If the machine is dead, \
-                 `proffer agent gone` ends that wait. If the agent works without its engine, `proffer backup release` \
-                 does. A volume that only this agent has may then start empty on another one.",
+                 new volumes and unknown names are refused until its engine reports. If the agent is drained, \
+                 `proffer agent reactivate` lets it report. If the machine is dead, `proffer agent gone` ends the \
+                 wait. If the agent works without its engine, `proffer backup release` does. After these two \
+                 commands, a volume that only this agent has may start empty on another one.",
             );
         }
         Some(Problem {

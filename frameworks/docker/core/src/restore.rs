@@ -37,7 +37,7 @@ pub(crate) enum News<'a> {
     AgentsListed,
     /// The agent's engine has listed its containers, or never will.
     Settled(&'a AgentId),
-    /// An operator has run `proffer backup release` while these agents were connected and active.
+    /// An operator has run `proffer backup release` while these agents were in service.
     Released(&'a [AgentId]),
     Tick,
 }
@@ -90,17 +90,33 @@ impl View {
         })
     }
 
-    /// Describes the wait, for the answer to `proffer backup release`.
+    /// Whether the front waits for the engine of one of these agents.
+    #[must_use]
+    pub fn awaits_any(&self, agents: &[AgentId]) -> bool {
+        agents.iter().any(|agent| self.restore.awaits(agent))
+    }
+
+    /// Describes the whole wait, for the answer to `proffer backup release`.
     #[must_use]
     pub fn restore_problem(&self) -> Option<Problem> {
-        let (since, awaited) = self.restore.0.as_ref()?;
-        let missing = match awaited {
-            Awaited::Agents { .. } => "the master's list of agents".to_owned(),
-            Awaited::Engines { unreported } => {
-                let names: Vec<_> = unreported.iter().map(|agent| self.hostname(agent)).collect();
-                format!("a report from {}", names.join(", "))
-            }
-        };
+        match &self.restore.0.as_ref()?.1 {
+            Awaited::Agents { .. } => self.problem_of_lacking("the master's list of agents"),
+            Awaited::Engines { unreported } => self.restore_problem_of(unreported),
+        }
+    }
+
+    /// Describes the wait for these agents, if the front waits for any of them.
+    pub fn restore_problem_of<'a>(&self, agents: impl IntoIterator<Item = &'a AgentId>) -> Option<Problem> {
+        let awaited = agents.into_iter().filter(|agent| self.nodes.contains_key(*agent) && self.restore.awaits(agent));
+        let names: Vec<_> = awaited.map(|agent| self.hostname(agent)).collect();
+        if names.is_empty() {
+            return None;
+        }
+        self.problem_of_lacking(&format!("a report from {}", names.join(", ")))
+    }
+
+    fn problem_of_lacking(&self, missing: &str) -> Option<Problem> {
+        let (since, _) = self.restore.0.as_ref()?;
         Some(Problem {
             kind: ProblemKind::Restored,
             severity: Severity::Warning,

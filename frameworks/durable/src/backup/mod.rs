@@ -42,6 +42,11 @@ pub const ROUTES: [Route; 2] = [
 pub trait Release: Send + Sync + 'static {
     /// Lets the framework go on. Returns the problem that this has ended, if there was one.
     fn release(&self) -> impl Future<Output = Result<Option<Problem>, RequestError>> + Send;
+
+    /// The wait that a release has not ended, if there is one.
+    fn remaining_wait(&self) -> Option<Problem> {
+        None
+    }
 }
 
 /// The answer to a release.
@@ -49,6 +54,9 @@ pub trait Release: Send + Sync + 'static {
 pub struct Released {
     /// What the framework knew about the restore. None: there was nothing to release.
     pub report: Option<String>,
+    /// Why the framework still waits after the release. Missing: it waits for nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<String>,
 }
 
 #[derive(Debug, Clone)]
@@ -145,8 +153,10 @@ async fn release<T: Release>(
     State(backups): State<Arc<Backups<T>>>,
     request: Request,
 ) -> Result<Json<Released>, Response> {
-    let ended = backups.term(request).await?.release().await.map_err(refusal)?;
-    Ok(Json(Released { report: ended.map(|problem| problem.reason) }))
+    let term = backups.term(request).await?;
+    let ended = term.release().await.map_err(refusal)?;
+    let reason = |problem: Problem| problem.reason;
+    Ok(Json(Released { report: ended.map(reason), waiting: term.remaining_wait().map(reason) }))
 }
 
 fn refusal(RequestError { status, message, .. }: RequestError) -> Response {

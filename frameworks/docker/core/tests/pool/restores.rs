@@ -136,7 +136,7 @@ fn a_release_ends_the_wait_and_loses_nothing() {
     let (mut world, web) = with_unknown_web();
     assert!(world.view().problems(world.now.wall)[0].reason.contains("`proffer backup release`"));
     assert!(world.view().restore_problem().unwrap().reason.contains("a report from node1,"));
-    world.ask(Command::Release(vec![web.agent.clone()])).unwrap();
+    world.ask(Command::StopAwaiting(vec![web.agent.clone()])).unwrap();
     world.restart_front();
     assert_eq!(world.view().restore_problem(), None);
     assert_eq!(lookup(&world, "web"), "404 No such container: web");
@@ -147,10 +147,26 @@ fn a_release_ends_the_wait_and_loses_nothing() {
 
 #[test]
 fn a_release_of_the_other_agents_keeps_the_wait() {
-    let (mut world, _) = with_unknown_web();
-    let others = world.agents[1..].iter().map(|agent| agent.id.clone()).collect();
-    world.ask(Command::Release(others)).unwrap();
+    let (mut world, web) = with_unknown_web();
+    let others: Vec<_> = world.agents[1..].iter().map(|agent| agent.id.clone()).collect();
+    assert!(!world.view().awaits_any(&others));
+    assert_eq!(world.view().restore_problem_of(&others), None);
+    world.ask(Command::StopAwaiting(others)).unwrap();
+    assert!(world.view().restore_problem_of([&web.agent]).unwrap().reason.contains("a report from node1,"));
+    assert!(world.view().problems(world.now.wall)[0].reason.contains("`proffer agent reactivate`"));
     assert!(lookup(&world, "web").starts_with(CANNOT_TELL), "{}", lookup(&world, "web"));
+}
+
+#[test]
+fn an_engine_that_is_still_starting_is_awaited() {
+    let (mut world, web) = with_unknown_web();
+    let agents = [web.agent.clone()];
+    world.agents[0].is_engine_up = false;
+    come_back(&mut world);
+    assert!(world.view().awaits_any(&agents));
+    world.agents[0].start_engine();
+    world.settle();
+    assert!(!world.view().awaits_any(&agents));
 }
 
 #[test]
