@@ -62,11 +62,16 @@ prune_networks() {
     docker network ls --quiet --filter name=shop
 }
 
+# The current Compose warns on standard error that the file has a `version`.
+fetch_starts_from_web() {
+    $COMPOSE exec -T web wget -q -O - http://db:5432/starts 2>/dev/null
+}
+
 # The containers are stopped, so their network counts as unused.
 up_after_prune() {
     eventually '' prune_networks
     $COMPOSE up -d
-    eventually $'start\nstart\nstart' $COMPOSE exec -T web wget -q -O - http://db:5432/starts
+    eventually $'start\nstart\nstart' fetch_starts_from_web
 }
 
 bake() {
