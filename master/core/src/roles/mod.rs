@@ -7,28 +7,27 @@
 
 mod bounds;
 mod members;
+mod node;
 pub(crate) mod owners;
 pub(crate) mod ranking;
 mod settings;
 pub(crate) mod shares;
 pub(crate) mod slots;
 
+pub(crate) use node::Node;
 pub(crate) use settings::Settings;
 
 use crate::{
     effect::RoleView,
-    state::collections::{Handle, Keys, Map, Table, Touched},
+    state::collections::{Handle, Keys, Table, Touched},
 };
 use imbl::OrdSet;
 use owners::Client;
-use proto_types::{
-    FrameworkId, Principal, ResourceName, Resources, Role, Scalar,
-    resources::{Limits, Quantities},
-};
+use proto_types::{FrameworkId, Principal, ResourceName, Resources, Role, Scalar, resources::Quantities};
 use ranking::{Member, ROOT, Ranking, Rankings};
 use shares::{WHOLE, dominant, shares, weighted};
 use slots::Slot;
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 
 pub(crate) const WEIGHT_DEFAULT_MILLI: u64 = 1000;
 
@@ -75,90 +74,6 @@ pub(crate) struct RelaxedLimits {
     /// The allocator must try each of these roles and all their subroles again. If `all` is true, it tries every role,
     /// and this set does not matter.
     pub(crate) within: BTreeSet<Role>,
-}
-
-#[derive(Debug)]
-pub(crate) struct Node {
-    parent: Option<Role>,
-    pub(crate) weight_milli: u64,
-    pub(crate) limit: Limits,
-    pub(crate) guarantee: Quantities,
-    pub(crate) reclaimable: Option<Duration>,
-    pub(crate) configured_by: Principal,
-    /// The used and offered resources of the role and its subroles.
-    pub(crate) allocated: Quantities,
-    /// The reservations of the role and its subroles, whether used or idle.
-    pub(crate) reserved: Quantities,
-    /// The allocated part of `reserved`.
-    reserved_allocated: Quantities,
-    /// The resources that must stay free for the guarantees of the role and its subroles.
-    need: Quantities,
-    /// The resources that must stay free for the guarantees of the subroles alone.
-    need_below: Quantities,
-    /// The sum of the subroles' guarantees.
-    guaranteed_below: Quantities,
-    /// The resources allocated to frameworks directly in this role. Subroles do not count.
-    own: Quantities,
-    slot: Slot,
-    /// The entry in the ranking that groups the frameworks directly in this role.
-    pub(crate) own_slot: Slot,
-    children: usize,
-    clients: Map<FrameworkId, Slot>,
-    owners: Map<String, Slot>,
-    /// The frameworks that are subscribed to the role. The published `RoleView` shares this set, so publishing a change
-    /// of the role does not copy the set.
-    subscribed: OrdSet<FrameworkId>,
-}
-
-impl Node {
-    fn new(parent: Option<Role>, slot: Slot, own_slot: Slot) -> Self {
-        Self {
-            parent,
-            weight_milli: WEIGHT_DEFAULT_MILLI,
-            limit: Limits::default(),
-            guarantee: Quantities::default(),
-            reclaimable: None,
-            configured_by: Principal::anonymous(),
-            allocated: Quantities::default(),
-            reserved: Quantities::default(),
-            reserved_allocated: Quantities::default(),
-            need: Quantities::default(),
-            need_below: Quantities::default(),
-            own: Quantities::default(),
-            guaranteed_below: Quantities::default(),
-            slot,
-            own_slot,
-            children: 0,
-            clients: Map::default(),
-            owners: Map::default(),
-            subscribed: OrdSet::new(),
-        }
-    }
-
-    pub(crate) fn settings(&self) -> Settings {
-        Settings {
-            weight_milli: self.weight_milli,
-            limit: self.limit.clone(),
-            guarantee: self.guarantee.clone(),
-            reclaimable: self.reclaimable,
-        }
-    }
-
-    pub(crate) fn frameworks(&self) -> impl Iterator<Item = &FrameworkId> {
-        self.subscribed.iter()
-    }
-
-    fn is_unused(&self) -> bool {
-        self.clients.is_empty()
-            && self.children == 0
-            && self.allocated.is_empty()
-            && self.reserved.is_empty()
-            && self.reserved_allocated.is_empty()
-            && self.limit.is_empty()
-            && self.guarantee.is_empty()
-            && self.reclaimable.is_none()
-            && self.weight_milli == WEIGHT_DEFAULT_MILLI
-    }
 }
 
 impl Roles {
@@ -457,6 +372,7 @@ pub(crate) fn ancestors(role: &Role) -> impl Iterator<Item = Role> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proto_types::resources::Limits;
 
     pub(super) fn role(text: &str) -> Role {
         Role::new(text).unwrap()
