@@ -1,7 +1,8 @@
 //! The client's side of a handshake.
 
 use super::{
-    InvalidCertificate, Keyring, OWN_CLIENT, PROVIDER, WITH_TOKEN, certificate::Unit, tickets::Session, trust::Signed,
+    CLUSTER_PROVIDER, InvalidCertificate, Keyring, OWN_CLIENT, PROVIDER, WITH_TOKEN, certificate::Unit,
+    tickets::Session, trust::Signed,
 };
 use crate::credentials::Credential;
 use rustls::{
@@ -107,7 +108,7 @@ fn configuration_with(
     verifier: Arc<dyn ServerCertVerifier>,
     protocols: &[&[u8]],
 ) -> ClientConfig {
-    let builder = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER));
+    let builder = ClientConfig::builder_with_provider(Arc::clone(&CLUSTER_PROVIDER));
     let mut configuration = builder
         .with_protocol_versions(&[&rustls::version::TLS13])
         .expect("ring has TLS 1.3")

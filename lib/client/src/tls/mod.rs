@@ -23,7 +23,7 @@ pub use trust::{InvalidCertificate, Signed, check};
 pub(crate) use client::configuration as client_configuration;
 pub use quiet_eof::QuietEof;
 
-use rustls::{CipherSuite, crypto::CryptoProvider};
+use rustls::{CipherSuite, NamedGroup, crypto::CryptoProvider};
 use std::sync::{Arc, LazyLock};
 
 /// The protocol of a connection that begins with a token, which then counts for all its calls: two bytes with the
@@ -43,6 +43,14 @@ pub static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
     // Processors have instructions for SHA-256, but few for SHA-384. The keys and the key exchange also have a
     // strength of 128 bits.
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
+    Arc::new(provider)
+});
+
+/// The provider for connections to a cluster's own servers. A server with rustls chooses P-384 whenever the client
+/// offers it. That takes milliseconds, and a new leader has a handshake with every agent.
+static CLUSTER_PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
+    let mut provider = CryptoProvider::clone(&PROVIDER);
+    provider.kx_groups.retain(|group| group.name() == NamedGroup::X25519);
     Arc::new(provider)
 });
 

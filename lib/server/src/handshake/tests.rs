@@ -94,6 +94,17 @@ async fn connect(client: &Credential, master: &Acceptor) -> (HandshakeKind, TlsC
 }
 
 #[tokio::test]
+async fn the_key_exchange_uses_the_fast_curve_whatever_rustls_prefers() {
+    let authority = Authority::new();
+    let agent = authority.agent(named("a1"));
+    let leader = authority.leader();
+    let (near, far) = streams().await;
+    let (near, _far) = tokio::join!(tls::connect(near, "127.0.0.1", &agent, Expected::Master), leader.accept(far));
+    let group = near.unwrap().get_ref().1.negotiated_key_exchange_group().unwrap().name();
+    assert_eq!(group, rustls::NamedGroup::X25519);
+}
+
+#[tokio::test]
 async fn an_agent_resumes_its_session_at_each_next_leader() {
     let authority = Authority::new();
     let agent = authority.agent(named("a1"));
