@@ -12,8 +12,9 @@ use crate::harness::{
 };
 use anyhow::Result;
 
-/// Of the masters.
-const FLAGS: [&str; 2] = ["--zk-session-timeout", "6s"];
+/// The masters' flags. The schedulers hold their offers, and would get no further ones after the first had expired.
+/// On a slow machine, the agents' first registration with TLS takes longer than the default timeout.
+const FLAGS: [&str; 4] = ["--zk-session-timeout", "6s", "--offer-timeout", "1h"];
 
 /// Measures the core alone, inside this program.
 pub(crate) fn run_core(figures: &Figures, runs: usize) -> Result<()> {
