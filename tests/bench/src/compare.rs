@@ -24,18 +24,19 @@ pub(crate) fn run(other: &Path, names: &[String], runs: usize, zookeeper: bool, 
     eprintln!("bench: current is {}, other is {}", binaries[0].display(), binaries[1].display());
     if !json {
         println!(
-            "{:<16} {:<32} {:>12} {:>12} {:<4} {:>13}",
+            "{:<16} {:<32} {:>12} {:>12} {:<4} {:>13}  RANGE OF PAIRS",
             "BENCH", "FIGURE", "CURRENT", "OTHER", "", "CURRENT/OTHER"
         );
     }
     for name in names {
         let mut rows = Vec::new();
-        for _ in 0..runs {
-            for (side, binary) in binaries.iter().enumerate() {
-                add(&mut rows, side, &run_once(name, binary, zookeeper)?)?;
+        for run in 0..runs {
+            // Each goes first in turns, so that a machine that slows down favours neither.
+            for side in [run % 2, 1 - run % 2] {
+                add(&mut rows, side, &run_once(name, &binaries[side], zookeeper)?)?;
             }
         }
-        for row in &mut rows {
+        for row in &rows {
             println!("{}", row.line(name, json));
         }
     }
@@ -66,21 +67,35 @@ fn add(rows: &mut Vec<Row>, side: usize, lines: &str) -> Result<()> {
 }
 
 impl Row {
-    fn line(&mut self, bench: &str, json: bool) -> String {
+    fn line(&self, bench: &str, json: bool) -> String {
         let Self { figure, unit, values } = self;
-        let [current, other] = values.each_mut().map(|values| (!values.is_empty()).then(|| median(values)));
-        let ratio = current.zip(other).map(|(current, other)| (current / other * 1000.0).round() / 1000.0);
+        let [current, other] = values.clone().map(|mut values| (!values.is_empty()).then(|| median(&mut values)));
+        let ratio = current.zip(other).map(|(current, other)| rounded_ratio(current, other));
+        let range = self.range_of_ratios();
         if json {
             let line = json!({
-                "bench": bench, "figure": figure, "current": current, "other": other, "ratio": ratio, "unit": unit,
+                "bench": bench, "figure": figure, "current": current, "other": other, "ratio": ratio, "range": range,
+                "unit": unit,
             });
             return line.to_string();
         }
         let [current, other] =
             [current, other].map(|value| value.map_or("-".to_owned(), |value| format!("{value:.3}")));
         let ratio = ratio.map_or("left out: one binary lacks this feature".to_owned(), |ratio| format!("{ratio:.3}"));
-        format!("{bench:<16} {figure:<32} {current:>12} {other:>12} {unit:<4} {ratio:>13}")
+        let range = range.map(|[lowest, highest]| format!("  {lowest:.3} to {highest:.3}")).unwrap_or_default();
+        format!("{bench:<16} {figure:<32} {current:>12} {other:>12} {unit:<4} {ratio:>13}{range}")
     }
+
+    /// The lowest and the highest ratio of two runs that followed each other. It shows the noise of the machine.
+    fn range_of_ratios(&self) -> Option<[f64; 2]> {
+        let [current, other] = &self.values;
+        let ratios = current.iter().zip(other).map(|(current, other)| rounded_ratio(*current, *other));
+        Some([ratios.clone().reduce(f64::min)?, ratios.reduce(f64::max)?])
+    }
+}
+
+fn rounded_ratio(current: f64, other: f64) -> f64 {
+    (current / other * 1000.0).round() / 1000.0
 }
 
 #[cfg(test)]
@@ -95,12 +110,15 @@ mod tests {
             add(&mut rows, 0, &[line("plain", current), line("tls", 5.0)].join("\n")).unwrap();
             add(&mut rows, 1, &line("plain", other)).unwrap();
         }
-        let lines: Vec<String> = rows.iter_mut().map(|row| row.line("offers", false)).collect();
+        let lines: Vec<String> = rows.iter().map(|row| row.line("offers", false)).collect();
         let lines: Vec<String> =
             lines.iter().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
         assert_eq!(
             lines,
-            ["offers plain 6.000 3.000 1/s 2.000", "offers tls 5.000 - 1/s left out: one binary lacks this feature"]
+            [
+                "offers plain 6.000 3.000 1/s 2.000 0.250 to 9.000",
+                "offers tls 5.000 - 1/s left out: one binary lacks this feature"
+            ]
         );
     }
 }
