@@ -5,8 +5,11 @@ use crate::{Error, mpi::search::Search, protocol::messages::Mpi};
 use batch_api::policy::MpiDefault;
 use std::path::{Path, PathBuf};
 
+/// What Open MPI 5 prints in a step that has only PMI. It then runs each task as a program with a single rank.
+const SINGLETONS: &str = "No PMIx server was reachable";
+
 /// What Open MPI 4 and 5 print in a step without PMIx. They leave no other trace, and their advice is to rebuild them.
-const COMPLAINTS: [&str; 2] = ["direct launched using \"srun\"", "No PMIx server was reachable"];
+const COMPLAINTS: [&str; 2] = ["direct launched using \"srun\"", SINGLETONS];
 
 /// The remedy for these complaints.
 pub(super) const PMIX_HINT: &str = "the program uses Open MPI, but this step did not provide PMIx. Run it with \
@@ -73,5 +76,10 @@ impl MpiSupport {
     pub(super) fn lacks_pmix(&self, errors: &[u8]) -> bool {
         let text = String::from_utf8_lossy(errors);
         self.launcher().is_none() && COMPLAINTS.iter().any(|complaint| text.contains(complaint))
+    }
+
+    /// Whether this error output of a task says that Open MPI goes on without the other tasks.
+    pub(super) fn runs_singletons(&self, errors: &[u8]) -> bool {
+        matches!(self, Self::Pmi) && String::from_utf8_lossy(errors).contains(SINGLETONS)
     }
 }

@@ -207,7 +207,7 @@ impl<'a> Running<'a> {
                 (Kind::Output, Some(task)) => task.output.write(&bytes, &mut self.writer),
                 (Kind::Error, Some(task)) => {
                     task.errors.write(&bytes, &mut self.writer);
-                    self.lacks_pmix |= self.layout.mpi.lacks_pmix(&bytes);
+                    self.check_for_pmix(&bytes);
                 }
                 (Kind::Input, _) => self.feed(rank),
                 (Kind::Pmi, _) => self.on_pmi(rank, &bytes),
@@ -231,6 +231,15 @@ impl<'a> Running<'a> {
             }
             Event::Broken(..) => {}
             Event::Input(frame) => self.input.push(frame).into_iter().for_each(|rank| self.feed(rank)),
+        }
+    }
+
+    /// Ranks that cannot find each other would each compute a wrong result, and exit with 0.
+    fn check_for_pmix(&mut self, errors: &[u8]) {
+        self.lacks_pmix |= self.layout.mpi.lacks_pmix(errors);
+        if self.layout.size() > 1 && self.layout.mpi.runs_singletons(errors) {
+            let why = "Open MPI runs each task as a separate program; if you want that, use --mpi=none".to_owned();
+            self.abort(Abort { why, code: Some(1) });
         }
     }
 

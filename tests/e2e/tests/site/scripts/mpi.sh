@@ -18,6 +18,13 @@ srun --nodes 2 --mem 1G --time 1 ./sum | sort | is 'node1:3 node2:3'
 printf '#!/bin/sh\nexec ./$PROGRAM\n' | install /dev/stdin wrapper.sh
 PROGRAM=sum srun --nodes 2 --mem 1G --time 1 ./wrapper.sh | sort | is 'node1:3 node2:3'
 
+# A wrapper that srun cannot see through must not let each rank compute alone.
+if [ "$1" != mpich ]; then
+    printf '#!/bin/sh\nexec "./$(echo SUM | tr A-Z a-z)"\n' | install /dev/stdin hidden.sh
+    (srun --nodes 2 --mem 1G --time 1 ./hidden.sh >/dev/null 2>errors || echo failed) | is failed
+    grep -q -- 'srun --mpi=pmix' errors
+fi
+
 # The ranks can still talk to each other during the grace period of a cancelled job.
 cat >save.c <<'END'
 #include <mpi.h>
