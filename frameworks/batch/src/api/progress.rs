@@ -88,18 +88,21 @@ pub(super) async fn submit_reply(term: &Term, job: &Job) -> Submitted {
     Submitted { warning, ..fit }
 }
 
-/// The hosts that a job may get, and a warning if it can never start. Both stay empty until a master has listed the agents.
+/// The hosts that a job may get, and a warning if they do not suit it. Both stay empty until a master has listed the
+/// agents.
 async fn check_agents(term: &Term, job: &Job) -> Submitted {
     let mut fit = Submitted { id: job.id, warning: None, hosts: Vec::new() };
     let view = term.view();
     for age in AGES {
         let Some(agents) = term.known_agents(age, MASTER_TIMEOUT).await else { break };
         let agents = agents.iter().map(|agent| &agent.info);
-        fit.warning = view.unsatisfiable(job, agents.clone());
+        let unsatisfiable = view.unsatisfiable(job, agents.clone());
+        let can_start = unsatisfiable.is_none();
+        fit.warning = unsatisfiable.or_else(|| view.unchecked_gpu_model(&job.spec, agents.clone()));
         let admitted = agents.filter(|agent| job.spec.constraints.iter().all(|constraint| constraint.admits(agent)));
         let wanted = if job.spec.slurm.is_some() { HOSTS_MAX } else { 0 };
         fit.hosts = admitted.take(wanted).map(|agent| agent.hostname.clone()).collect();
-        if fit.warning.is_none() {
+        if can_start {
             break;
         }
     }

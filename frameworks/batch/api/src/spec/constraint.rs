@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
 use utoipa::ToSchema;
 
+/// The attribute with the model of an agent's GPUs. An agent without it counts as having any model.
+pub const GPU_MODEL: &str = "gpu_model";
+
 /// What an agent must be like: `rack=r1`, `rack!=r1`, `ssd` (it has that attribute) or `!ssd`. The names `hostname`,
 /// `region` and `zone` mean the agent's own, and a hostname may lack its domain. `|` separates alternatives.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -26,6 +29,22 @@ impl NodeConstraint {
     #[must_use]
     pub fn admits(&self, agent: &AgentInfo) -> bool {
         partition::meets_any(agent, &self.0)
+    }
+
+    /// The constraint of a request for GPUs of one model, such as `--gpus=a100:2`.
+    pub fn for_gpu_model(model: &str) -> Result<Self, InvalidConstraint> {
+        format!("!{GPU_MODEL}|{GPU_MODEL}={model}").parse()
+    }
+
+    /// The requested model, if this constraint comes from [`Self::for_gpu_model`].
+    #[must_use]
+    pub fn gpu_model(&self) -> Option<&str> {
+        let [unstated, stated] = self.0.as_slice() else { return None };
+        let is_about_model = |one: &Constraint| matches!(&one.selector, Selector::Attribute(name) if name == GPU_MODEL);
+        match (&unstated.predicate, &stated.predicate) {
+            (Predicate::NotExists, Predicate::Equals(model)) if self.0.iter().all(is_about_model) => Some(model),
+            _ => None,
+        }
     }
 }
 

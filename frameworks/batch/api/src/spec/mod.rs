@@ -17,7 +17,7 @@ mod secrets;
 mod strategy;
 
 pub use array::{Array, ELEMENTS_MAX, InvalidArray};
-pub use constraint::{InvalidConstraint, NodeConstraint};
+pub use constraint::{GPU_MODEL, InvalidConstraint, NodeConstraint};
 pub use dependency::{Condition, Dependencies, Dependency, InvalidDependency};
 pub use environment::Environment;
 pub use growth::RetryGrowth;

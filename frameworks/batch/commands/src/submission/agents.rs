@@ -8,9 +8,6 @@ use crate::{
 use batch_api::{slurm::hostlist, spec::NodeConstraint};
 use std::collections::BTreeSet;
 
-/// The attribute with the model of an agent's GPUs. An agent without it counts as having any model.
-const GPU_MODEL: &str = "gpu_model";
-
 /// The hosts that an option lists, in their order. A value with a slash names a file with the list.
 pub(super) fn host_list(options: &JobOptions, name: OptionName) -> Result<Vec<String>, Failure> {
     let Some(given) = options.last_of(&[name]) else { return Ok(Vec::new()) };
@@ -50,8 +47,9 @@ pub(super) fn constraints(options: &JobOptions) -> Result<Vec<NodeConstraint>, F
         hosts(options, OptionName::Nodelist)?.iter().map(|host| format!("hostname={host}")).collect();
     texts.extend((!listed.is_empty()).then(|| listed.join("|")));
     texts.extend(hosts(options, OptionName::Exclude)?.iter().map(|host| format!("hostname!={host}")));
-    texts.extend(GpuRequest::of(options)?.model.map(|model| format!("!{GPU_MODEL}|{GPU_MODEL}={model}")));
-    texts.iter().map(|text| text.parse().map_err(|why| Failure::Usage(format!("--constraint: {why}")))).collect()
+    let of_gpus = GpuRequest::of(options)?.model.map(|model| NodeConstraint::for_gpu_model(&model));
+    let all = texts.iter().map(|text| text.parse()).chain(of_gpus);
+    all.map(|constraint| constraint.map_err(|why| Failure::Usage(format!("--constraint: {why}")))).collect()
 }
 
 /// The alternatives of `[a|b]`, of which all agents must have the same one. Empty without such a condition.

@@ -134,13 +134,13 @@ pub(super) fn details(job: &Job, index: Option<u32>, element: Option<&Element>, 
     let mut features = Vec::new();
     let mut required = Vec::new();
     let mut excluded = Vec::new();
-    for text in spec.constraints.iter().map(ToString::to_string) {
+    // Slurm shows a model of GPUs with the GPUs, and not as a feature.
+    let listed = spec.constraints.iter().filter(|constraint| constraint.gpu_model().is_none());
+    for text in listed.map(ToString::to_string) {
         let hosts: Option<Vec<&str>> = text.split('|').map(|one| one.strip_prefix("hostname=")).collect();
         match (hosts, text.strip_prefix("hostname!=").filter(|host| !host.contains('|'))) {
             (Some(hosts), _) => required.push(hostlist::compress(&hosts)),
             (None, Some(host)) => excluded.push(host.to_owned()),
-            // This one comes from a request for GPUs.
-            (None, None) if text.starts_with("!gpu_model|") => {}
             (None, None) => features.push(text.clone()),
         }
     }

@@ -279,3 +279,26 @@ fn some_agents_of_a_job_have_its_counted_features() {
     assert_eq!(hosts(json!([["hostname!=a", 2], ["hostname=c", 1]])), "bc");
     assert_eq!(hosts(json!([["hostname=c", 2]])), "");
 }
+
+#[test]
+fn a_request_for_a_gpu_model_warns_of_agents_that_state_none() {
+    let a100 = batch_api::spec::NodeConstraint::for_gpu_model("a100").unwrap().to_string();
+    let cases = [
+        (AGENT, "rack:1", json!([a100]), true),
+        (AGENT, "gpu_model:a100", json!([a100]), false),
+        (AGENT, "gpu_model:v100", json!([a100]), false),
+        (AGENT, "rack:1", json!([a100, "!rack"]), false),
+        (AGENT, "rack:1", json!(["!ssd|rack=1"]), false),
+        ("cpus:4;mem:4000", "rack:1", json!([a100]), false),
+    ];
+    for (resources, attributes, constraints, warns) in cases {
+        let mut world = World::new(&[]);
+        world.join_with("stated", AGENT, "gpu_model:a100");
+        world.join_with("other", resources, attributes);
+        let id = sbatch(&mut world, json!({"gpus": 1, "constraints": constraints}), json!({}));
+        let agents = world.agents().map(|(info, _)| &**info);
+        let warning = world.view().unchecked_gpu_model(&world.job(id).spec, agents);
+        assert_eq!(warning.is_some(), warns, "{resources} {attributes} {constraints}: {warning:?}");
+        assert!(warning.is_none_or(|text| text.contains("than a100, because the agent other does not")));
+    }
+}
