@@ -48,10 +48,12 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 
 /// Asks about whatever has this name.
 async fn explain(operator: &mut Operator, subject: &str) -> Result<Explained> {
-    if subject.starts_with('/')
-        && let Served::Explained(explained) = explain_served(operator, subject, None).await?
-    {
-        return Ok(explained);
+    let mut served = None;
+    if subject.starts_with('/') {
+        match explain_served(operator, subject, None).await? {
+            Served::Explained(explained) => return Ok(explained),
+            unexplained @ Served::Unexplained(_) => served = Some(unexplained),
+        }
     }
     match Box::pin(look_up(operator, subject, Scope::All)).await? {
         Some(Object::Framework(framework)) => return Ok(operator.explain_framework(&framework.id).await?.into()),
@@ -60,37 +62,45 @@ async fn explain(operator: &mut Operator, subject: &str) -> Result<Explained> {
         // A waiting app or job of this name has no tasks, so its framework is asked first.
         Some(Object::Tasks(_)) | None => {}
     }
-    // The master also knows tasks that are no longer listed.
-    match operator.explain_task(subject).await {
-        // Without `view`, unknown tasks are refused too. The name may still be the caller's job, app or role.
-        Err(refusal @ OperatorError::Refused(Refusal::Unauthorized(_))) => {
-            return explain_without_view(operator, subject, refusal).await;
-        }
-        Err(OperatorError::Refused(Refusal::NotFound(_) | Refusal::Invalid { .. })) => {}
-        answer => return Ok(answer?.into()),
-    }
-    match operator.explain_role(subject).await {
-        Err(OperatorError::Refused(Refusal::NotFound(_) | Refusal::Invalid { .. })) => {}
-        answer => return Ok(answer?.into()),
-    }
-    let outages = match explain_served(operator, subject, None).await? {
-        Served::Explained(explained) => return Ok(explained),
-        Served::Unexplained(outages) => outages,
+    let missing = match explain_task_or_role(operator, subject).await? {
+        TaskOrRole::Explained(explained) => return Ok(explained),
+        TaskOrRole::Missing(error) => error,
     };
-    let missing = anyhow!("there is no agent, framework, task, role, app or job {subject}");
-    explain_by_task_name(operator, subject, outages, missing).await
+    let served = match served {
+        Some(served) => served,
+        None => explain_served(operator, subject, None).await?,
+    };
+    match served {
+        Served::Explained(explained) => Ok(explained),
+        Served::Unexplained(outages) => explain_by_task_name(operator, subject, outages, missing).await,
+    }
 }
 
-/// Asks about the caller's own job, app, role or task. Fails with the master's `refusal` if there is none.
-async fn explain_without_view(operator: &mut Operator, subject: &str, refusal: OperatorError) -> Result<Explained> {
-    let outages = match explain_served(operator, subject, None).await? {
-        Served::Explained(explained) => return Ok(explained),
-        Served::Unexplained(outages) => outages,
-    };
-    match operator.explain_role(subject).await {
-        Ok(explanation) => Ok(explanation.into()),
-        Err(_) => explain_by_task_name(operator, subject, outages, refusal.into()).await,
+/// What the master says about a name as a task's id or as a role.
+enum TaskOrRole {
+    Explained(Explained),
+    /// The error to show if no framework has the name either.
+    Missing(anyhow::Error),
+}
+
+/// The master also knows tasks that are no longer listed. Without `view`, it refuses unknown names too, but the name
+/// may still be the caller's job or app.
+async fn explain_task_or_role(operator: &mut Operator, subject: &str) -> Result<TaskOrRole> {
+    let mut refusal = None;
+    match operator.explain_task(subject).await {
+        Err(error @ OperatorError::Refused(Refusal::Unauthorized(_))) => refusal = Some(error),
+        Err(OperatorError::Refused(Refusal::NotFound(_) | Refusal::Invalid { .. })) => {}
+        answer => return Ok(TaskOrRole::Explained(answer?.into())),
     }
+    match operator.explain_role(subject).await {
+        Err(error @ OperatorError::Refused(Refusal::Unauthorized(_))) => refusal = refusal.or(Some(error)),
+        Err(OperatorError::Refused(Refusal::NotFound(_) | Refusal::Invalid { .. })) => {}
+        answer => return Ok(TaskOrRole::Explained(answer?.into())),
+    }
+    Ok(TaskOrRole::Missing(match refusal {
+        Some(refusal) => refusal.into(),
+        None => anyhow!("there is no agent, framework, task, role, app or job {subject}"),
+    }))
 }
 
 /// Explains the tasks of a name that no framework has explained. Without such tasks, this fails with the first outage,

@@ -59,7 +59,7 @@ async fn only_viewers_learn_whose_framework_holds_the_room() -> Result<()> {
 
     let app = |id| json!({"id": id, "cmd": "exec sleep 600", "cpus": 2, "user": user, "portDefinitions": []});
     let client = Client::of_token(&bob)?;
-    client.ask("POST", &cluster.at(Role::Marathon, "/v2/apps"), &app("/shop/web")).await?;
+    client.ask("POST", &cluster.at(Role::Marathon, "/v2/apps"), &app("/shop/eu/web")).await?;
     client.ask("POST", &cluster.at(Role::Batch, "/v1/jobs"), &json!({"command": ["true"]})).await?;
     std::fs::write(site.home().join("app.json"), app("/shop/new").to_string())?;
     let mut waiting = run(site, &bob, "--name mine --role bob --cpus 2")?;
@@ -67,13 +67,14 @@ async fn only_viewers_learn_whose_framework_holds_the_room() -> Result<()> {
     let own = listed.lines().find(|row| row.contains("run mine")).and_then(|row| row.split_whitespace().next());
     let why_own = format!("why {}", own.context("no id")?);
     let is_discreet = |text: &str| !text.contains("takeover") && !text.contains("mergers");
-    for line in ["why /shop/web", "why 1", why_own.as_str(), "apply -f app.json --dry-run", test_job] {
+    let dry_run = "apply -f app.json --dry-run";
+    for line in ["why /shop/eu/web", "why shop/eu/web", "why 1", why_own.as_str(), dry_run, test_job] {
         prints(site, viewer, line, NAMED).await?;
         let text = prints(site, &bob, line, UNNAMED).await?;
         assert!(is_discreet(&text), "{line}: {text}");
     }
     prints(site, &bob, "why bob", "framework run mine").await?;
-    for page in [cluster.at(Role::Marathon, "/ui/apps/shop/web"), cluster.at(Role::Batch, "/ui/jobs/1")] {
+    for page in [cluster.at(Role::Marathon, "/ui/apps/shop/eu/web"), cluster.at(Role::Batch, "/ui/jobs/1")] {
         let html = async || client.browse("GET", &page, String::new()).await.ok()?.text().await.ok();
         let html = until(&page, async || html().await.filter(|html| html.contains(UNNAMED))).await?;
         assert!(is_discreet(&html), "{html}");
