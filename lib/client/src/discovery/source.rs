@@ -86,7 +86,7 @@ impl fmt::Display for Source {
 fn advice(enabled_units: &Path) -> String {
     match CLUSTER_UNITS.into_iter().find(|unit| enabled_units.join(unit).symlink_metadata().is_ok()) {
         Some(unit) => format!("this machine belongs to one, so use `proffer login`, or check {unit}"),
-        None => "`proffer up` starts one here".to_owned(),
+        None => "`proffer login` connects to one, and the full build's `proffer up` starts one here".to_owned(),
     }
 }
 
