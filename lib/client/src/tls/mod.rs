@@ -48,7 +48,7 @@ pub static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
 
 /// The provider for connections to a cluster's own servers. A server with rustls chooses P-384 whenever the client
 /// offers it. That takes milliseconds, and a new leader has a handshake with every agent.
-static CLUSTER_PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
+pub static CLUSTER_PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
     let mut provider = CryptoProvider::clone(&PROVIDER);
     provider.kx_groups.retain(|group| group.name() == NamedGroup::X25519);
     Arc::new(provider)

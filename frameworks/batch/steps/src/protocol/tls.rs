@@ -66,7 +66,7 @@ impl Pair {
         let signer = ring::sign::any_eddsa_type(&private).map_err(io::Error::other)?;
         let public = signer.public_key().ok_or_else(|| io::Error::other("the job's key has no public part"))?.to_vec();
         let key = Arc::new(CertifiedKey::new(vec![public.into()], signer));
-        Ok(Arc::new(Self { key, provider: Arc::clone(&proffer_client::tls::PROVIDER) }))
+        Ok(Arc::new(Self { key, provider: Arc::clone(&proffer_client::tls::CLUSTER_PROVIDER) }))
     }
 
     fn check_key(&self, shown: &CertificateDer<'_>) -> Result<(), Error> {
