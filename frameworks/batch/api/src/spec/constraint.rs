@@ -40,7 +40,8 @@ impl NodeConstraint {
     #[must_use]
     pub fn gpu_model(&self) -> Option<&str> {
         let [unstated, stated] = self.0.as_slice() else { return None };
-        let is_about_model = |one: &Constraint| matches!(&one.selector, Selector::Attribute(name) if name == GPU_MODEL);
+        let is_about_model =
+            |alternative: &Constraint| matches!(&alternative.selector, Selector::Attribute(name) if name == GPU_MODEL);
         match (&unstated.predicate, &stated.predicate) {
             (Predicate::NotExists, Predicate::Equals(model)) if self.0.iter().all(is_about_model) => Some(model),
             _ => None,
