@@ -5,10 +5,10 @@ use super::spawn::{Texts, pending};
 use crate::Error;
 use batch_api::slurm::Variables;
 use nix::{
+    errno::Errno,
     fcntl::{FcntlArg, FdFlag, fcntl},
     libc,
     sys::{
-        memfd::{MFdFlags, memfd_create},
         prctl,
         signal::{SigSet, Signal},
     },
@@ -59,7 +59,7 @@ impl<T: Serialize> Handover<T> {
         let part = |Part { pipe, file, backlog }| (pipe.map(pass), pass(file), backlog);
         let parts = self.relay.into_parts().into_iter().map(part).collect();
         let record = Record { child: self.child.as_raw(), parts, errors: pass(self.errors), state: self.state };
-        let file = File::from(memfd_create("handover", MFdFlags::empty())?);
+        let file = memory_file()?;
         file.write_all_at(&serde_json::to_vec(&record)?, 0)?;
         variables.insert(VARIABLE.to_owned(), pass(file).to_string());
         let name = variables.get("PROFFER_PROGRAM").map_or("proffer", String::as_str);
@@ -91,6 +91,15 @@ impl<T: DeserializeOwned> Handover<T> {
         };
         let relay = Relay::from_parts(parts.into_iter().map(part).collect::<io::Result<_>>()?);
         Ok(Self { child: Pid::from_raw(child), relay, errors: adopt(errors)?, state })
+    }
+}
+
+/// Creates a file in memory. The packaged binary links to glibc 2.17, which has no function for that.
+fn memory_file() -> io::Result<File> {
+    // SAFETY: the name is a constant, and nothing else owns the new descriptor.
+    unsafe {
+        let descriptor = Errno::result(libc::syscall(libc::SYS_memfd_create, c"handover".as_ptr(), 0))?;
+        Ok(File::from_raw_fd(descriptor as RawFd))
     }
 }
 
