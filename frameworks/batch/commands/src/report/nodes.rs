@@ -5,10 +5,13 @@ use crate::{BatchClient, Failure};
 use batch_api::{
     listing::{Node, NodeState},
     slurm::{PARTITION, hostlist},
+    spec::GPU_MODEL,
 };
 
-/// The beginning of the attribute with the model of an agent's GPUs.
-const GPU_MODEL: &str = "gpu_model=";
+/// The model of an agent's GPUs, if this feature states it.
+fn gpu_model(feature: &str) -> Option<&str> {
+    feature.strip_prefix(GPU_MODEL)?.strip_prefix('=')
+}
 
 /// All agents, by name.
 pub(crate) async fn fetch(client: &BatchClient) -> Result<Vec<Node>, Failure> {
@@ -37,7 +40,7 @@ pub(crate) fn host_list(nodes: &[Node]) -> String {
 
 /// The agent's attributes as `--constraint` takes them. One that only says yes is a plain feature.
 pub(crate) fn features(node: &Node) -> String {
-    let listed = node.features.iter().filter(|feature| node.total.gpus == 0 || !feature.starts_with(GPU_MODEL));
+    let listed = node.features.iter().filter(|feature| node.total.gpus == 0 || gpu_model(feature).is_none());
     let names = listed.map(|feature| match feature.split_once('=') {
         Some((name, value)) if ["yes", "true"].iter().any(|word| value.eq_ignore_ascii_case(word)) => name,
         _ => feature.as_str(),
@@ -57,7 +60,7 @@ pub(super) fn gres_used(node: &Node) -> String {
 
 /// The name of an agent's GPUs, such as `gpu:a100`.
 pub(crate) fn gpu_name(node: &Node) -> String {
-    let model = node.features.iter().find_map(|feature| feature.strip_prefix(GPU_MODEL));
+    let model = node.features.iter().find_map(|feature| gpu_model(feature));
     model.map_or_else(|| "gpu".to_owned(), |model| format!("gpu:{model}"))
 }
 
