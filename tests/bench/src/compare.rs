@@ -31,7 +31,7 @@ pub(crate) fn run(other: &Path, names: &[String], runs: usize, zookeeper: bool, 
     for name in names {
         let mut rows = Vec::new();
         for run in 0..runs {
-            // Each goes first in turns, so that a machine that slows down favours neither.
+            // The binaries take turns going first, so that a machine that slows down favours neither.
             for side in [run % 2, 1 - run % 2] {
                 add(&mut rows, side, &run_once(name, &binaries[side], zookeeper)?)?;
             }

@@ -23,8 +23,8 @@ impl View {
         };
         let host = &agents.find(|agent| has_gpus_of_unknown_model(agent) && may_run_on(agent))?.hostname;
         Some(format!(
-            "the job may get other GPUs than {model}, because the agent {host} does not state its model. An operator \
-             can give it the attribute {GPU_MODEL}"
+            "the job may get GPUs other than {model}, because the agent {host} does not state its GPU model. An \
+             operator can set the agent's attribute {GPU_MODEL}"
         ))
     }
 }
