@@ -13,6 +13,7 @@ mod writer;
 
 pub use distribution::Distribution;
 pub use gpu_binding::GpuBinding;
+pub(crate) use mpi_support::NO_PMIX_WARNING;
 
 use crate::{
     Allocation, Error,

@@ -6,10 +6,10 @@ use batch_api::policy::MpiDefault;
 use std::path::{Path, PathBuf};
 
 /// What Open MPI 5 prints in a step that has only PMI. It then runs each task as a program with a single rank.
-const SINGLETONS: &str = "No PMIx server was reachable";
+pub(crate) const NO_PMIX_WARNING: &str = "No PMIx server was reachable";
 
 /// What Open MPI 4 and 5 print in a step without PMIx. They leave no other trace, and their advice is to rebuild them.
-const COMPLAINTS: [&str; 2] = ["direct launched using \"srun\"", SINGLETONS];
+const COMPLAINTS: [&str; 2] = ["direct launched using \"srun\"", NO_PMIX_WARNING];
 
 /// The remedy for these complaints.
 pub(super) const PMIX_HINT: &str = "the program uses Open MPI, but this step did not provide PMIx. Run it with \
@@ -80,6 +80,6 @@ impl MpiSupport {
 
     /// Whether this error output of a task says that Open MPI goes on without the other tasks.
     pub(super) fn runs_singletons(&self, errors: &[u8]) -> bool {
-        matches!(self, Self::Pmi) && String::from_utf8_lossy(errors).contains(SINGLETONS)
+        matches!(self, Self::Pmi) && String::from_utf8_lossy(errors).contains(NO_PMIX_WARNING)
     }
 }

@@ -1,6 +1,7 @@
 //! The process that runs a job on one agent.
 
 mod environment;
+mod error_file;
 pub(crate) mod forked;
 mod mirror;
 mod own_output;

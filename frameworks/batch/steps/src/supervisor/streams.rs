@@ -1,7 +1,9 @@
 //! Starts a task with its pipes, files or terminal.
 
 use super::{
-    Supervisor, process,
+    Supervisor,
+    error_file::ErrorFile,
+    process,
     subreaper::{Prepared, Subreaper},
 };
 use crate::{
@@ -45,6 +47,7 @@ pub(super) struct Started {
     pub(super) terminal: Option<OwnedFd>,
     /// Copies its output to the files that it names.
     pub(super) relay: Option<Background>,
+    pub(super) error_file: Option<ErrorFile>,
 }
 
 impl Started {
@@ -81,6 +84,7 @@ impl Started {
             let is_first = || supervisor.state().opened.insert((task.place.unwrap_or_default().0, name.to_owned()));
             open_output(&directory.join(name), !task.append && is_first())
         };
+        let error_file = ErrorFile::of(task);
         let input = file(&task.input, read)?;
         let mut output = file(&task.output, write)?;
         let mut errors = file(&task.error, write)?;
@@ -92,7 +96,8 @@ impl Started {
         let output = child.stdout.take().map(|pipe| (Kind::Output, Box::new(pipe) as Reader));
         let errors = child.stderr.take().map(|pipe| (Kind::Error, Box::new(pipe) as Reader));
         let input = child.stdin.take().map(|pipe| Box::new(pipe) as Writer);
-        Ok(Self { outputs: output.into_iter().chain(errors).collect(), input, pmi: None, terminal: None, relay })
+        let outputs = output.into_iter().chain(errors).collect();
+        Ok(Self { outputs, input, pmi: None, terminal: None, relay, error_file })
     }
 
     fn in_terminal(mut command: Command, size: (u16, u16)) -> io::Result<Self> {
@@ -112,6 +117,7 @@ impl Started {
             pmi: None,
             terminal: Some(ours),
             relay: None,
+            error_file: None,
         })
     }
 }

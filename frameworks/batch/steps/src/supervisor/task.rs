@@ -27,7 +27,7 @@ use std::{
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, ReadHalf},
     sync::mpsc,
-    task::JoinSet,
+    task::{JoinSet, spawn_blocking},
     time::sleep,
 };
 use tokio_util::sync::CancellationToken;
@@ -88,7 +88,7 @@ async fn relay_streams(
     job: &str,
     kills_before: OomKills,
 ) -> io::Result<()> {
-    let Started { outputs, input, pmi, terminal, relay } = started;
+    let Started { outputs, input, pmi, terminal, relay, error_file } = started;
     let group = subreaper.task();
     supervisor.state().tasks.insert(group, task.place);
     let (from, mut to) = tokio::io::split(link);
@@ -125,6 +125,12 @@ async fn relay_streams(
                     status = ExitStatus::from_raw(1 << 8);
                 }
             }
+        }
+        // A slow file system must not hold up the supervisor's other tasks.
+        if let Some(file) = error_file
+            && let Ok(Some(warning)) = spawn_blocking(move || file.warning()).await
+        {
+            let _ = frames.send((Kind::Error, warning.into_bytes())).await;
         }
         if let Some(consumed) = consumed.filter(|_| task.place.is_some()) {
             let _ = frames.send((Kind::Answer, serde_json::to_vec(&consumed)?)).await;

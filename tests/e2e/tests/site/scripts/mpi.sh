@@ -23,6 +23,7 @@ if [ "$1" != mpich ]; then
     printf '#!/bin/sh\nexec "./$(echo SUM | tr A-Z a-z)"\n' | install /dev/stdin hidden.sh
     (srun --nodes 2 --mem 1G --time 1 ./hidden.sh >/dev/null 2>errors || echo failed) | is failed
     grep -q -- 'srun --mpi=pmix' errors
+    (srun --nodes 2 --mem 1G --time 1 --output 'rank.%t' ./hidden.sh 2>errors || echo failed) | is failed
 fi
 
 # The ranks can still talk to each other during the grace period of a cancelled job.
