@@ -21,7 +21,12 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
     for framework in frameworks {
         let name = &framework.name;
         match framework.release().await {
-            Ok(released) => output::text(&format!("{name}: {}", outcome(released.report, released.waiting)))?,
+            Ok(released) => {
+                if released.waiting.is_some() {
+                    code = ExitCode::from(proffer_client::exit::FAILED);
+                }
+                output::text(&format!("{name}: {}", outcome(released.report, released.waiting)))?;
+            }
             Err(error) => {
                 eprintln!("proffer: cannot release the framework {name}: {}", proffer_client::exit::chain(&*error));
                 code = ExitCode::from(proffer_client::exit::FAILED);
