@@ -24,6 +24,7 @@ pub use failure::Failure;
 pub use import::{Import, import};
 pub use options::{JobOptions, OptionName, values::Mebibytes};
 pub use pending_reasons::with_reasons;
+pub use report::users::own_names;
 pub use submission::Submission;
 
 use batch_steps::symlinks::{COMMANDS, REMOTE_SHELL};

@@ -68,6 +68,20 @@ fn jobs_are_submitted_followed_and_ended() {
 }
 
 #[harness::test]
+fn a_name_means_the_callers_own_job() {
+    let cluster = LocalCluster::up(1);
+    let other = submit(&cluster, &["-c", "0.1", "-J", "merge", "--user", "bob", "--", "sleep", "600"]);
+    let shown = cluster.proffer(&["job", "show", "merge"]).success();
+    assert!(failure(&shown).contains(&format!("this is job {other} of bob")), "{}", failure(&shown));
+    let own = submit(&cluster, &["-c", "0.1", "-J", "merge", "--", "sh", "-c", "exit 7"]);
+    cluster.proffer(&["job", "wait", &own]).code(7);
+    cluster.proffer(&["job", "cancel", "merge"]).success();
+    cluster.proffer(&["job", "wait", "merge"]).code(7);
+    assert_eq!(cluster.json(&["job", "list", "--json"])[0]["user"], "bob");
+    cluster.down();
+}
+
+#[harness::test]
 fn scripts_say_what_they_need() {
     let cluster = LocalCluster::up(1);
     let directory = harness::directory("files").unwrap();

@@ -53,6 +53,11 @@ pub(crate) async fn usual(client: &BatchClient) -> Result<BTreeSet<String>, Refu
     Ok(selected(&[], !is_root))
 }
 
+/// The names under which the framework lists the caller's own jobs.
+pub async fn own_names(client: &BatchClient) -> Result<BTreeSet<String>, Refusal> {
+    as_owners(client, selected(&[], true)).await
+}
+
 /// Replaces the caller's Unix name by the owner of the caller's jobs, which differs on a secured cluster.
 pub(crate) async fn as_owners(client: &BatchClient, mut users: BTreeSet<String>) -> Result<BTreeSet<String>, Refusal> {
     if users.is_empty() {
