@@ -54,20 +54,6 @@ pub(super) async fn run(Options { batch, output, rank, job }: Options) -> Result
     anyhow::bail!("{}", proffer_client::printable::lines(&message))
 }
 
-/// The mistake, if the job has no such part.
-fn missing_part(detail: &JobDetail, job: &Target) -> Option<String> {
-    let elements = job.elements.as_ref()?;
-    let id = job.job;
-    match &detail.spec.array {
-        Some(array) if elements.indices().any(|index| array.has(index)) => None,
-        Some(array) => Some(format!("job {id} has no part {elements}; its array is {array}")),
-        None if detail.spec.tasks() > 1 => {
-            Some(format!("job {id} is not an array; --rank {elements} chooses one of its tasks"))
-        }
-        None => Some(format!("job {id} is not an array; use {id} without an index")),
-    }
-}
-
 /// The one run that is meant.
 fn find<'a>(detail: &'a JobDetail, job: &Target) -> Result<&'a RunDetail> {
     let is_meant = |run: &&RunDetail| job.elements.as_ref().is_none_or(|chosen| chosen.has(run.index));
@@ -78,7 +64,7 @@ fn find<'a>(detail: &'a JobDetail, job: &Target) -> Result<&'a RunDetail> {
             Err(usage(format!("job {job} has several array elements; name one, such as {}_{}", job.job, run.index)))
         }
         (None, _) => {
-            if let Some(problem) = missing_part(detail, job) {
+            if let Some(problem) = job.missing_part(detail) {
                 return Err(usage(problem));
             }
             let why = detail.job.why.as_ref().map(|why| format!(": {why}")).unwrap_or_default();

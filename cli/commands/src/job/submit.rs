@@ -1,6 +1,6 @@
 //! `proffer job submit`.
 
-use super::wait;
+use super::{Target, wait};
 use crate::{output, usage};
 use anyhow::{Context, Result};
 use batch_commands::{BatchOption, Failure, JobOptions, OptionName, Submission};
@@ -56,7 +56,10 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
     } else {
         output::text(&id.to_string())?;
     }
-    if job.options.has(OptionName::Wait) { wait::until_over(&client, id).await } else { Ok(ExitCode::SUCCESS) }
+    if !job.options.has(OptionName::Wait) {
+        return Ok(ExitCode::SUCCESS);
+    }
+    wait::until_over(&client, &Target { job: id, elements: None }).await
 }
 
 /// The text of a script, if a command is one of this machine's.

@@ -2,7 +2,7 @@
 
 use crate::usage;
 use anyhow::Result;
-use batch_api::{JobId, JobSummary, spec::Array};
+use batch_api::{JobDetail, JobId, JobSummary, spec::Array};
 use batch_commands::{BatchClient, own_names};
 use std::{collections::BTreeSet, fmt, str::FromStr};
 
@@ -11,6 +11,22 @@ use std::{collections::BTreeSet, fmt, str::FromStr};
 pub(crate) struct Target {
     pub(crate) job: JobId,
     pub(crate) elements: Option<Array>,
+}
+
+impl Target {
+    /// The mistake, if the job has no such part.
+    pub(super) fn missing_part(&self, detail: &JobDetail) -> Option<String> {
+        let elements = self.elements.as_ref()?;
+        let id = self.job;
+        match &detail.spec.array {
+            Some(array) if elements.indices().any(|index| array.has(index)) => None,
+            Some(array) => Some(format!("job {id} has no part {elements}; its array is {array}")),
+            None if detail.spec.tasks() > 1 => {
+                Some(format!("job {id} is not an array; --rank {elements} chooses one of its tasks"))
+            }
+            None => Some(format!("job {id} is not an array; use {id} without an index")),
+        }
+    }
 }
 
 /// The job that is named by its number, `12`, `12_3` or `12_1-5`, or by its name.

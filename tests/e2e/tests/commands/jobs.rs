@@ -82,6 +82,23 @@ fn a_name_means_the_callers_own_job() {
 }
 
 #[harness::test]
+fn waiting_for_elements_ignores_the_rest_of_their_array() {
+    let cluster = LocalCluster::up(1);
+    let line = "case $PROFFER_ARRAY_TASK_ID in 2) exit 3 ;; 3) sleep 600 ;; esac";
+    submit(&cluster, &["-c", "0.1", "--array", "1-5%1", "--", "sh", "-c", line]);
+    cluster.proffer(&["job", "wait", "1_1"]).success().stderr("job 1_1: COMPLETED\n");
+    cluster.proffer(&["job", "wait", "1_1-2"]).code(3);
+    cluster.proffer(&["job", "wait", "1_9"]).code(2);
+    cluster.proffer(&["job", "cancel", "1_5"]).success();
+    let said = failure(&cluster.proffer(&["job", "wait", "1_1,5"]).code(1));
+    assert!(said.starts_with("job 1_1,5: CANCELLED"), "{said}");
+    cluster.proffer(&["job", "cancel", "1"]).success();
+    cluster.proffer(&["job", "wait", "1"]).failure();
+    cluster.proffer(&["job", "wait", "1_1"]).success();
+    cluster.down();
+}
+
+#[harness::test]
 fn scripts_say_what_they_need() {
     let cluster = LocalCluster::up(1);
     let directory = harness::directory("files").unwrap();
