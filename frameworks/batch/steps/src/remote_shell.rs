@@ -4,7 +4,7 @@ use crate::{
     Allocation, Error,
     mpi::{
         hydra::{self, Proxies},
-        hydra_relay, intel, interfaces, open_mpi, server_signals,
+        hydra_relay, intel, interfaces, open_mpi, separate_ranks_warning, server_signals,
     },
     process::{gpus, inherited},
     protocol::{
@@ -13,7 +13,7 @@ use crate::{
         wire::{self, Kind, Request},
     },
 };
-use std::{collections::BTreeMap, io, process::Stdio, sync::Arc};
+use std::{collections::BTreeMap, io, path::Path, process::Stdio, sync::Arc};
 use tokio::{io::AsyncWriteExt, process::Command, task::JoinSet};
 
 /// Options of `ssh` that have a value behind them.
@@ -73,6 +73,12 @@ pub async fn run_all(line: &str) -> Result<i32, Error> {
             places.push((node, environment));
             rank += 1;
         }
+    }
+    let command = ["sh", "-c", line].map(str::to_owned);
+    if places.len() > 1
+        && let Some(warning) = separate_ranks_warning(&command, Path::new("."))
+    {
+        eprintln!("proffer: {warning}");
     }
     let mut running = start_each(job, line, places);
     let code = first_failure(&mut running).await?;

@@ -9,7 +9,8 @@ use batch_api::{
     Spec,
     slurm::{Memory, PARTITION},
 };
-use batch_steps::process::inherited;
+use batch_steps::{mpi::separate_ranks_warning, process::inherited};
+use std::path::Path;
 
 /// Options that only jobs with Slurm's conventions can honour, and that `proffer job submit` rejects for others.
 const NEED_SLURM: [OptionName; 3] = [OptionName::Signal, OptionName::Input, OptionName::OpenMode];
@@ -89,6 +90,9 @@ pub(super) fn of_job(spec: &Spec, options: &JobOptions, is_wrapped: bool) -> Res
     if spec.slurm.is_none() || spec.script.is_some() {
         let list = options.text(OptionName::Export).unwrap_or(if spec.slurm.is_some() { "ALL" } else { "" });
         notes.extend(not_passed(list, inherited::unreadable_names()));
+    }
+    if spec.tasks() > 1 && !spec.has_launcher() && spec.docker.is_none() {
+        notes.extend(separate_ranks_warning(&spec.command, Path::new(spec.directory.as_deref().unwrap_or("."))));
     }
     Ok(notes)
 }

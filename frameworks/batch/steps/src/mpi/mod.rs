@@ -15,3 +15,4 @@ pub(crate) mod server_signals;
 
 pub use launchers::{Launchers, is_this_machine};
 pub use open_mpi::run_placeholder;
+pub use search::separate_ranks_warning;

@@ -1,7 +1,7 @@
-//! Finds out whether a command uses Open MPI, and which `mpirun` belongs to it.
+//! Finds out whether a command uses MPI, and which `mpirun` belongs to its Open MPI.
 
 use super::python_modules;
-use crate::{shell_words, symlinks::find_program};
+use crate::{process::inherited, shell_words, symlinks::find_program};
 use batch_api::slurm::Variables;
 use std::{
     collections::BTreeSet,
@@ -12,7 +12,10 @@ use std::{
 };
 
 /// The library of Open MPI 3 to 5.
-const LIBRARY: &str = "libmpi.so.40";
+const OPEN_MPI: [&str; 1] = ["libmpi.so.40"];
+
+/// The libraries of Open MPI, Intel MPI and MPICH's family.
+const ANY_MPI: [&str; 2] = ["libmpi.so", "libmpich.so"];
 
 /// Only so many words of a command line are examined, and so many bytes of each file.
 const WORDS_MAX: usize = 8;
@@ -44,16 +47,24 @@ impl Search<'_> {
         if words.iter().any(|word| is_launcher(word)) {
             return None;
         }
-        self.library_of_programs(words).or_else(|| self.library_of_mpi4py(words)).or_else(|| {
+        self.library_of_programs(words, &OPEN_MPI).or_else(|| self.library_of_mpi4py(words)).or_else(|| {
             let named = reads_scripts.then(|| self.words_of_scripts(words))?;
-            let found = || self.library_of_programs(&named).or_else(|| self.library_of_mpi4py(&named));
+            let found = || self.library_of_programs(&named, &OPEN_MPI).or_else(|| self.library_of_mpi4py(&named));
             (!named.iter().any(|word| is_launcher(word))).then(found)?
         })
     }
 
-    fn library_of_programs(&self, words: &[String]) -> Option<PathBuf> {
+    /// Whether the command starts a program of any MPI family without `mpirun`.
+    fn starts_mpi_directly(&self) -> bool {
+        let mut words = self.command[..self.command.len().min(WORDS_MAX)].to_vec();
+        words.extend(self.words_of_scripts(&words));
+        !words.iter().any(|word| is_launcher(word))
+            && (self.mentions_mpi4py(&words) || self.library_of_programs(&words, &ANY_MPI).is_some())
+    }
+
+    fn library_of_programs(&self, words: &[String], names: &[&str]) -> Option<PathBuf> {
         let programs = words.iter().filter_map(|word| self.program(word)).filter(|path| head(path, 4) == b"\x7fELF");
-        programs.take(PROGRAMS_MAX).find_map(|program| self.library_in(Command::new("ldd").arg(program)))
+        programs.take(PROGRAMS_MAX).find_map(|program| self.library_in(Command::new("ldd").arg(program), names))
     }
 
     /// The different words of the shell code in a command. The last ones come first, because a wrapper ends with its program.
@@ -82,7 +93,7 @@ impl Search<'_> {
             .filter(is_python)
             .chain(["python3"])
             .find_map(|name| self.program(name))?;
-        self.library_in(Command::new(python).args(["-c", MPI4PY_PROBE]))
+        self.library_in(Command::new(python).args(["-c", MPI4PY_PROBE]), &OPEN_MPI)
     }
 
     /// Looks at the words, at the files that they name, and at the user's own modules that those import.
@@ -109,10 +120,11 @@ impl Search<'_> {
         words.iter().any(|word| word.contains("mpi4py"))
     }
 
-    fn library_in(&self, listing: &mut Command) -> Option<PathBuf> {
+    fn library_in(&self, listing: &mut Command, names: &[&str]) -> Option<PathBuf> {
         let output = listing.envs(self.variables).stdin(Stdio::null()).output().ok()?.stdout;
         let text = String::from_utf8_lossy(&output);
-        text.split_whitespace().find(|word| word.starts_with('/') && word.contains(LIBRARY)).map(PathBuf::from)
+        let is_library = |word: &&str| word.starts_with('/') && names.iter().any(|name| word.contains(name));
+        text.split_whitespace().find(is_library).map(PathBuf::from)
     }
 
     /// The `mpirun` that was installed with a library, or else the one of Open MPI in `PATH`.
@@ -131,6 +143,18 @@ impl Search<'_> {
     fn program(&self, name: &str) -> Option<PathBuf> {
         find_program(name, self.variables.get("PATH").map_or("", String::as_str), self.directory)
     }
+}
+
+/// A warning for a command that runs once per task, if it uses MPI. Nothing connects such tasks, so each would compute
+/// as the only rank, and could still succeed.
+#[must_use]
+pub fn separate_ranks_warning(command: &[String], directory: &Path) -> Option<String> {
+    let search = Search { command, variables: &inherited::variables(), directory };
+    search.starts_mpi_directly().then(|| {
+        "the command names a program that uses MPI. If it starts that program, each task runs it separately, as the \
+         only rank. To connect the ranks, use mpirun in the job's script"
+            .to_owned()
+    })
 }
 
 /// Adds the path that each word has after the `cd` commands before it.

@@ -26,6 +26,14 @@ if [ "$1" != mpich ]; then
     (srun --nodes 2 --mem 1G --time 1 --output 'rank.%t' ./hidden.sh 2>errors || echo failed) | is failed
 fi
 
+# Nothing connects the tasks of a plain command or of `job step`, so both must warn.
+proffer job submit --test-only --ntasks 2 --chdir "$PWD" -- ./sum 2>errors
+grep -q 'each task runs it separately' errors
+proffer job submit --test-only --ntasks 2 --chdir "$PWD" -- hostname 2>errors
+(grep -c 'uses MPI' errors || true) | is 0
+sbatch --wait --ntasks 2 --mem 1G --time 1 -o out -e errors --wrap '"$PROFFER_PROGRAM" job step ./sum || true'
+grep -q 'each task runs it separately' errors
+
 # The ranks can still talk to each other during the grace period of a cancelled job.
 cat >save.c <<'END'
 #include <mpi.h>
