@@ -15,7 +15,7 @@ use crate::{
 };
 use batch_api::{
     Redirection,
-    slurm::{SCRIPT, SCRIPT_JOB, TerminationReport, Variables},
+    slurm::{SCRIPT, SCRIPT_JOB, ScriptFailure, TerminationReport, Variables},
 };
 use nix::unistd::{Pid, dup2_stderr, dup2_stdout};
 use proffer_os::{relay::Relay, signals::UsualSignals};
@@ -43,7 +43,7 @@ const SIGNAL_SPREAD: Duration = Duration::from_millis(50);
 /// this program.
 ///
 /// # Errors
-/// The command cannot be started, or has succeeded but lost output.
+/// The command cannot be started.
 pub async fn run_with_output(command: &[String]) -> Result<i32, Error> {
     let running = if command.is_empty() {
         let Some(Handover { child, relay, .. }) = Handover::<()>::take(&mut inherited::variables())? else {
@@ -53,19 +53,24 @@ pub async fn run_with_output(command: &[String]) -> Result<i32, Error> {
     } else {
         None
     };
-    let (status, copied) = run(command, running).await.map_err(Error::here("cannot run the job's command"))?;
+    let (status, report) = run(command, running).await.map_err(Error::here("cannot run the job's command"))?;
     if let Some(line) =
         oom::line(&format!("{}.batch", std::env::var("PROFFER_JOB_ID").unwrap_or_default()), oom::kills())
     {
         let _ = io::stderr().write_all(line.as_bytes());
     }
-    if status.success() {
-        copied.map_err(Error::here("cannot write the job's output"))?;
+    if let Ok(sandbox) = std::env::var("PROFFER_SANDBOX") {
+        release::write_report(Path::new(&sandbox), &report);
+    }
+    if let Some(failure) = report.failure {
+        // Standard error may be the very file that cannot be written.
+        let _ = writeln!(io::stderr(), "proffer: {}", failure.message);
+        return Ok(1);
     }
     Ok(exit_with_status(status))
 }
 
-async fn run(command: &[String], running: Option<(Pid, Relay)>) -> io::Result<(ExitStatus, io::Result<()>)> {
+async fn run(command: &[String], running: Option<(Pid, Relay)>) -> io::Result<(ExitStatus, TerminationReport)> {
     let mut ending = signal(SignalKind::terminate())?;
     for handled in JOB_SIGNALS {
         drop(signal(SignalKind::from_raw(handled as i32))?);
@@ -77,23 +82,21 @@ async fn run(command: &[String], running: Option<(Pid, Relay)>) -> io::Result<(E
     // The command's children may still use the grace period.
     let limit = if status.success() { Duration::ZERO } else { SIGNAL_SPREAD };
     let is_ending = is_terminated || timeout(limit, ending.recv()).await.is_ok();
-    let copied = relay.finish(is_ending).await;
+    let mut report = TerminationReport::default();
+    if let Err(error) = relay.finish(is_ending).await
+        && status.success()
+    {
+        report.failure = Some(ScriptFailure::new(&format!("cannot write the job's output: {error}"), false));
+    }
     if !is_ending {
+        // The tasks that have served the command on other agents end with it.
+        let variables = inherited::variables();
         tokio::select! {
-            () = release_other_agents() => {}
+            release = release::other_agents(&variables) => report.release = release,
             _ = ending.recv() => {}
         }
     }
-    Ok((status, copied))
-}
-
-/// Ends the tasks that have served the command on other agents, if there are any.
-async fn release_other_agents() {
-    let variables = inherited::variables();
-    let release = release::other_agents(&variables).await;
-    if let Some(sandbox) = variables.get("PROFFER_SANDBOX") {
-        release::write_report(Path::new(sandbox), &TerminationReport { release, ..TerminationReport::default() });
-    }
+    Ok((status, report))
 }
 
 fn start(command: &[String]) -> io::Result<(Pid, Relay)> {

@@ -1,7 +1,7 @@
 //! Batch jobs by the commands that people use.
 
 use super::failure;
-use e2e::{cluster::up::LocalCluster, wait::block_until};
+use e2e::{cluster::up::LocalCluster, faults::disk::Disk, wait::block_until};
 use nix::sys::signal::{Signal, kill};
 use std::{collections::BTreeMap, fs, os::unix::fs::PermissionsExt, path::Path};
 
@@ -192,6 +192,20 @@ fn logs_prints_the_file_that_a_job_writes_to_or_fails() {
     fs::remove_file(directory.path().join(format!("{array}_3.txt"))).unwrap();
     let said = failure(&logs(&[&array]).code(1));
     assert!(said.contains(&format!("writes to {place}/{array}_3.txt on")), "{said}");
+    cluster.down();
+}
+
+#[harness::test]
+fn a_job_that_cannot_write_its_output_fails_with_the_cause() {
+    harness::require!(Root);
+    let directory = harness::directory("files").unwrap();
+    let disk = Disk::mount(&directory.path().join("full"), 1).unwrap();
+    let _filling = disk.fill().unwrap();
+    let cluster = LocalCluster::up(1);
+    let output = directory.path().join("full/out").display().to_string();
+    let job = submit(&cluster, &["-c", "0.1", "--output", &output, "--", "seq", "10"]);
+    let said = failure(&cluster.proffer(&["job", "wait", &job]).code(1));
+    assert!(said.contains("cannot write the job's output: No space left on device"), "{said}");
     cluster.down();
 }
 
