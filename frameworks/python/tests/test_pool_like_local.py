@@ -110,6 +110,17 @@ PROJECTS |= {
         "import conf; conf.get()[0] = 2; print(pool.submit(conf.rate).result())",
         "in: conf.get.",
     ),
+    "changed argument of a partial": (
+        {},
+        "import functools; print(*pool.map(functools.partial(dict.setdefault, {}, 'key'), 'ab'))",
+        "has changed an argument of its partial",
+    ),
+    "changed object of a method": ({}, "print(*pool.map([1, 2].pop, [0, 0]))", "or the object of its method"),
+    "unchanged values of a function": (
+        {},
+        "import functools; print(*pool.map(functools.partial(max, [1], key=lambda one: one), [[0], [2]]))",
+        None,
+    ),
     "global that is read by name": (
         {},
         "RATE = 1; pool.submit(lambda: RATE).result(); RATE = 19\n"

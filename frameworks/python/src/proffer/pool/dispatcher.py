@@ -253,6 +253,12 @@ class Dispatcher:
                 advice = "These changes never arrive here, so return the data or use shared storage"
                 message = f"calls have written into a worker's {place}: {summarize_names(names)}. {advice}"
                 self.warn_once(message, topic="written")
+            case ("changed",):
+                self.warn_once(
+                    "a call of map has changed an argument of its partial, or the object of its method. Later calls "
+                    "on the same worker see that change. Unless it is only a cache or a counter, copy the value in "
+                    "your function before you change it, or use submit"
+                )
             case ("imported", count, variables, failures):
                 self._variables.on_report(count, variables, failures)
             case ("log", fields, reached):

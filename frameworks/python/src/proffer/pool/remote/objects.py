@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from . import chunks
+from .bound_values import BoundValues
 from .script_globals import ScriptVariables
 
 _LARGE_BYTES = 1 << 20
@@ -17,6 +18,8 @@ _errors: dict[int, BaseException] = {}
 _large: dict[int, ScriptVariables] = {}
 """Those that each large pickle has last given. They would otherwise stay among the script's globals."""
 _loading: list[ScriptVariables] = []
+bound_values: dict[int, BoundValues] = {}
+"""The bound values of each map's function, by key."""
 
 
 def add(key: int, pickled: chunks.Chunks) -> None:
@@ -69,5 +72,5 @@ def forget(keys: Iterable[int]) -> None:
     for key in keys:
         if key in _large:
             _large.pop(key).release()
-        for table in (_pickles, _values, _errors):
+        for table in (_pickles, _values, _errors, bound_values):
             table.pop(key, None)

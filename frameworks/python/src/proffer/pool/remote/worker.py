@@ -23,6 +23,7 @@ Messages to the client:
     split       batch                                       send these calls again, one per batch
     recall      batch, count                                only so many calls of this batch run, and no later batch
     written     names                                       calls have changed files in their directory
+    changed                                                 calls have changed the values that are bound to a function
     leaking                                                 no later batch runs
 """
 
@@ -43,6 +44,7 @@ from typing import Any
 
 from . import dask_tasks, objects  # noqa: F401 (pickles refer to dask_tasks)
 from .boot import unpack
+from .bound_values import BoundValues
 from .chunks import Chunks, load_each
 from .initializer import InitialVariables
 from .inventory import take_inventory
@@ -189,11 +191,15 @@ class Worker:
         self._output.finish()
         if names := self._written.take():
             self._link.send(("written", names))
+        if key in objects.bound_values and objects.bound_values[key].have_changed():
+            self._link.send(("changed",))
         results.send_values(is_last=True, linger=linger)
 
     def _load_function(self, key: int, shape: str, timeout: float | None) -> Callable[[Any], Any]:
         """Returns a function of one item of a batch."""
         function: Callable[..., Any] = objects.copy(key) if shape == "call" else objects.get(key, is_function=True)
+        if shape != "call" and key not in objects.bound_values:
+            objects.bound_values[key] = BoundValues(function)
         if timeout is not None:
             function = functools.partial(self._call_with_timeout, timeout, function)
         if shape == "call":
