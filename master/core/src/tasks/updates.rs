@@ -7,7 +7,7 @@ use proto_types::{
     link::ToAgent,
     reported_output::TaskOutput,
     scheduling::Event,
-    status::{MASTER_SEQUENCES, Source},
+    status::{MASTER_SEQUENCES, Reason, Source},
     weight::{BATCH_MAX, Weigh as _},
 };
 use std::{
@@ -251,14 +251,20 @@ impl Master {
     /// Acknowledges all updates of a task whose framework was removed, because no scheduler is left to
     /// acknowledge them.
     pub(crate) fn acknowledge_all(&mut self, key: &TaskKey) {
+        let wall = self.now.wall;
         let Some(task) = self.frameworks.change_task(key) else { return };
         let agent = task.agent.clone();
         let received = task.received;
         task.acknowledge(received);
         task.acknowledge(u64::MAX);
-        // An unreachable task has not ended, but the master need not wait for it. If the task's agent returns, the
-        // master tells the agent to shut the removed framework down, which kills the task.
-        let done = task.is_done() || task.state() == TaskState::Unreachable;
+        // The master need not wait for an unreachable task. If the task's agent returns, the master tells the agent to
+        // shut the removed framework down, which kills the task. No later update changes the record, so it ends now.
+        if task.state() == TaskState::Unreachable {
+            let message = "its framework was removed while its agent was unreachable; the agent kills it on its return";
+            let killed = TaskStatus { state: TaskState::Killed, timestamp: wall, ..task.latest.clone() };
+            task.latest = killed.because(Reason::FrameworkRemoved, message);
+        }
+        let done = task.is_done();
         if received > 0 {
             self.acknowledge_to_agent(&agent, vec![(key.clone(), received)]);
         }

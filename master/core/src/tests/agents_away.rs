@@ -197,6 +197,25 @@ fn an_agents_changed_description_replaces_the_old_one() {
 }
 
 #[test]
+fn a_removed_framework_leaves_no_unreachable_task_in_the_lists() {
+    for is_removed_first in [false, true] {
+        let mut world = World::new();
+        let scheduler = world.scheduler("f", &["*"]);
+        let agent = world.agent("cpus:4");
+        let key = world.run(&scheduler, "t", "cpus:1");
+        world.update(&agent, &key, TaskState::Running, 1);
+        if is_removed_first {
+            world.call(&scheduler, Call::Teardown).unwrap();
+        }
+        world.advance(Duration::from_secs(40));
+        if !is_removed_first {
+            world.call(&scheduler, Call::Teardown).unwrap();
+        }
+        assert_eq!(world.master.past_task(&key).unwrap().latest.state, TaskState::Killed);
+    }
+}
+
+#[test]
 fn a_removed_frameworks_tasks_are_ended() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
