@@ -6,7 +6,7 @@ mod tasks;
 
 pub(crate) use tasks::{Owner, Tasks, path_of};
 
-use crate::security::missing;
+use crate::security::{missing, own_user};
 use anyhow::{Result, bail};
 use names::{Named, matching};
 use proffer_framework::operator::{Operator, TaskFilter, v1};
@@ -49,6 +49,29 @@ struct Lists {
     frameworks: Vec<v1::FrameworkRecord>,
     agents: Vec<v1::AgentRecord>,
     tasks: Vec<v1::TaskRecord>,
+    /// The caller's id as a user. It is only fetched if a user owns one of the tasks.
+    caller: Option<String>,
+}
+
+impl Lists {
+    /// Fetches the tasks with this id, or all if it is empty.
+    async fn fetch_tasks(&mut self, operator: &mut Operator, id: &str, scope: Scope) -> Result<()> {
+        self.tasks = list_tasks(operator, id, scope).await?;
+        if self.caller.is_none() && self.tasks.iter().any(|task| user_of(task).is_some()) {
+            self.caller = Box::pin(own_user(operator)).await;
+        }
+        Ok(())
+    }
+
+    fn is_of_other_user(&self, task: &v1::TaskRecord) -> bool {
+        self.caller.as_deref().zip(user_of(task)).is_some_and(|(caller, owner)| caller != owner)
+    }
+}
+
+/// The user who owns the task.
+fn user_of(task: &v1::TaskRecord) -> Option<&str> {
+    let recorded = task.info.as_ref().map(|info| info.owner.as_str()).filter(|owner| !owner.is_empty());
+    access::Owner::user(&task.principal).or(recorded)
 }
 
 /// What a name means; none: nothing.
@@ -70,6 +93,13 @@ fn resolve(lists: &Lists, name: &str, scope: Scope) -> Result<Option<Object>> {
     }
     if let Some(agent) = agent_of(&lists.agents, name)? {
         return Ok(Some(Object::Agent(Box::new(agent.clone()))));
+    }
+    // Each user names tasks independently, so the caller's own come first.
+    if let Some(caller) = lists.caller.as_deref() {
+        let own: Vec<_> = lists.tasks.iter().filter(|task| user_of(task) == Some(caller)).cloned().collect();
+        if let Some(tasks) = tasks::select(&lists.frameworks, &own, name)? {
+            return Ok(Some(Object::Tasks(Box::new(tasks))));
+        }
     }
     Ok(tasks::select(&lists.frameworks, &lists.tasks, name)?.map(|tasks| Object::Tasks(Box::new(tasks))))
 }
@@ -94,13 +124,14 @@ pub(crate) async fn look_up(operator: &mut Operator, name: &str, scope: Scope) -
     }
     let id = name.rsplit('/').next().filter(|id| !is_app_or_job(name) && id.parse::<TaskId>().is_ok());
     if let Some(id) = id {
-        lists.tasks = list_tasks(operator, id, scope).await?;
+        lists.fetch_tasks(operator, id, scope).await?;
         let found = resolve(&lists, name, scope)?;
-        if matches!(&found, Some(Object::Tasks(tasks)) if tasks.is_by_id) {
+        // Another user's task may have the name of one of the caller's tasks as its id.
+        if matches!(&found, Some(Object::Tasks(tasks)) if tasks.is_by_id && !lists.is_of_other_user(&tasks.all[0])) {
             return Ok(found);
         }
     }
-    lists.tasks = list_tasks(operator, "", scope).await?;
+    lists.fetch_tasks(operator, "", scope).await?;
     resolve(&lists, name, scope)
 }
 
@@ -307,6 +338,30 @@ mod tests {
         assert_eq!(agent_name(&agents[0]), "one (A1)");
         assert_eq!(missing_agent(&agents, "one"), "agent one (A4) was marked as gone; there is no other agent one");
         assert_eq!(missing_agent(&agents, "three"), "there is no agent three");
+    }
+
+    #[test]
+    fn a_name_means_the_callers_own_task_although_another_one_is_newer() {
+        let task = |framework: &str, principal: &str, owner: &str, timestamp_ms: u64| {
+            let state = v1::TaskState::TaskFinished.into();
+            v1::TaskRecord {
+                framework_id: framework.to_owned(),
+                id: format!("task-of-{framework}"),
+                principal: principal.to_owned(),
+                info: Some(v1::TaskInfo { name: "train".into(), owner: owner.into(), ..v1::TaskInfo::default() }),
+                latest: Some(v1::TaskStatus { state, timestamp_ms, ..v1::TaskStatus::default() }),
+                ..v1::TaskRecord::default()
+            }
+        };
+        let tasks =
+            [task("F1", "user:ann", "", 1), task("F2", "service:batch", "bob", 2), task("F3", "user:cy", "", 3)];
+        for (caller, name, expected) in
+            [("ann", "train", "F1"), ("bob", "train", "F2"), ("eve", "train", "F3"), ("ann", "F3/train", "F3")]
+        {
+            let lists = Lists { tasks: tasks.to_vec(), caller: Some(caller.to_owned()), ..Lists::default() };
+            let Some(Object::Tasks(found)) = resolve(&lists, name, Scope::Tasks).unwrap() else { panic!("{caller}") };
+            assert_eq!(found.framework, expected, "{caller}");
+        }
     }
 
     #[test]

@@ -39,6 +39,12 @@ pub(crate) async fn overview(operator: &mut Operator, with_machines: bool) -> Re
     call!(operator, get_access, v1::GetAccessRequest { without_machines: !with_machines })
 }
 
+/// The caller's id, if the masters know the caller as a user.
+pub(crate) async fn own_user(operator: &mut Operator) -> Option<String> {
+    let identity = call!(operator, who_am_i, v1::WhoAmIRequest {}).ok()?.identity?;
+    access::Owner::user(&identity.principal).map(str::to_owned)
+}
+
 /// The role that a user has named for a framework, or else the first of their own. None: the default role.
 ///
 /// A user without any role asks for one with their name. The refusal would otherwise recommend all roles.
