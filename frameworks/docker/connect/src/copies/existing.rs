@@ -146,7 +146,8 @@ impl Copies {
         // A job that has deployed a project may have removed all of it. Its containers must still be able to start.
         let is_project_gone = !root.exists()
             && container.project_folder().into_iter().chain(root.parent()).any(|folder| !folder.exists());
-        if recorded == present.folder || update.is_file || is_project_gone {
+        let is_same = recorded.zip(present.folder).is_some_and(|(earlier, now)| earlier.matches_at_same_path(now));
+        if is_same || recorded == present.folder || update.is_file || is_project_gone {
             return Ok(());
         }
         match super::is_unchanged(front, &container.path, volume).await? {

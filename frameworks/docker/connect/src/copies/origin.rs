@@ -20,6 +20,14 @@ pub(super) struct FolderId {
     created: Option<SystemTime>,
 }
 
+impl FolderId {
+    /// Whether two ids of one path mean the same folder. Overlays and some other file systems change their inodes at a
+    /// reboot, so the time of creation decides where there is one.
+    pub(super) fn matches_at_same_path(self, other: Self) -> bool {
+        self == other || self.created.is_some() && self.created == other.created
+    }
+}
+
 /// What a copy is a copy of.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Origin {
@@ -43,7 +51,8 @@ impl Origin {
     pub(super) fn is(&self, kind: &str, present: &Self) -> bool {
         match self.folder {
             None => self.path == present.path,
-            Some(FolderId { created: None, .. }) => self == present,
+            Some(id) if self.path == present.path => present.folder.is_some_and(|now| id.matches_at_same_path(now)),
+            Some(FolderId { created: None, .. }) => false,
             folder => folder == present.folder && (kind != FILE || self.path.file_name() == present.path.file_name()),
         }
     }
@@ -108,6 +117,18 @@ mod tests {
         of_pool("production").write("volume", &production).unwrap();
         of_pool("staging").write("volume", &Origin::at(DIRECTORY, Path::new("/"))).unwrap();
         assert_eq!(of_pool("production").read("volume"), Some(production));
+    }
+
+    #[test]
+    fn a_folder_stays_the_same_if_a_reboot_changes_its_inode() {
+        let folder = |path: &str, inode, seconds| {
+            let created = Some(SystemTime::UNIX_EPOCH + std::time::Duration::from_secs(seconds));
+            Origin { path: path.into(), folder: Some(FolderId { inode, created }) }
+        };
+        let recorded = folder("/shop/data", 599, 1);
+        assert!(recorded.is(DIRECTORY, &folder("/shop/data", 126, 1)));
+        assert!(!recorded.is(DIRECTORY, &folder("/shop/data", 599, 2)));
+        assert!(!recorded.is(DIRECTORY, &folder("/shop/logs", 126, 1)));
     }
 
     #[test]

@@ -22,9 +22,12 @@ pub(super) fn ids(root: &Path, listing: &Listing) -> FolderIds {
 
 /// The folders that have another id now. If the mounted folder is another one too, its own rules apply instead.
 pub(super) fn remade(before: &FolderIds, now: &FolderIds) -> Vec<String> {
-    if before.get("") != now.get("") {
+    let is_remade = |name: &str| match (before.get(name), now.get(name)) {
+        (Some(earlier), Some(present)) => !earlier.matches_at_same_path(*present),
+        _ => false,
+    };
+    if is_remade("") {
         return Vec::new();
     }
-    let changed = now.iter().filter(|(name, id)| before.get(*name).is_some_and(|earlier| earlier != *id));
-    changed.map(|(name, _)| name.clone()).collect()
+    now.keys().filter(|name| is_remade(name)).cloned().collect()
 }
