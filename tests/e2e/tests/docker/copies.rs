@@ -28,6 +28,7 @@ async fn a_copy_follows_its_folder_and_is_a_cache_until_a_container_changes_it()
         "removed_checkout",
         "refused_start",
         "remade_subfolder",
+        "earlier_results_are_named",
         "kept_files_are_named_each_time",
     ] {
         step(&client, "copies.sh", name).await?;

@@ -67,6 +67,8 @@ struct NewMounts {
     paths: BTreeMap<String, CopiedPath>,
     /// The volumes that no agent had before.
     unplaced: BTreeSet<String>,
+    /// Whether `docker run` or `docker compose run` has created the container, and not `docker compose up`.
+    is_single_run: bool,
 }
 
 impl Copies {
@@ -99,7 +101,8 @@ impl Copies {
                 origins.write(volume, &Origin::at(copies::kind_of(volume).unwrap_or_default(), path))?;
             }
             let unplaced = paths.keys().filter(|volume| !finder.exists(volume)).cloned().collect();
-            anyhow::Ok((body, NewMounts { finder, paths, unplaced }))
+            let is_single_run = !finder.has_project() || body["Labels"]["com.docker.compose.oneoff"] == "True";
+            anyhow::Ok((body, NewMounts { finder, paths, unplaced, is_single_run }))
         });
         let (body, mut new) = replaced.await?.map_err(invalid)?;
         let response = front.send(Request::from_parts(head, body.to_string().into())).await?;
@@ -133,6 +136,7 @@ impl Copies {
         let _turn = self.turn.lock().await;
         let mut notes = Vec::new();
         let mut updates = Vec::new();
+        let mut reused = BTreeMap::new();
         for copy in &listed {
             let Some(CopiedPath { path, is_read_only }) = new.paths.get(&copy.volume).cloned() else { continue };
             let mut update = Update::new(self.directory()?, container, copy, Expected::Anything { is_read_only });
@@ -147,6 +151,9 @@ impl Copies {
             // Each `docker run` that may write could be a backup whose file the user expects here.
             let is_due = is_new || !is_read_only && !new.finder.has_project();
             notes.extend(creation_note(&new.finder, &copy.volume, &path, is_due));
+            if new.is_single_run && !is_new && !is_read_only {
+                reused.insert(copy.volume.as_str(), path.clone());
+            }
             let earlier = update.before.as_ref().and_then(|before| before.root.as_ref());
             if let Some(earlier) = earlier.filter(|earlier| **earlier != path) {
                 notes.push(format!(
@@ -158,6 +165,7 @@ impl Copies {
             update.root = path;
             updates.push(update);
         }
+        notes.extend(earlier_results_notes(front, container, &reused).await);
         apply_all(front, updates, &mut notes).await?;
         print(&notes);
         Ok(notes)
@@ -185,10 +193,13 @@ async fn list(front: &mut Front, container: &str) -> Result<Vec<ListedCopy>> {
     front.get_as(&copies::route(container)).await
 }
 
+async fn list_with_changes(front: &mut Front, container: &str) -> Result<Vec<ListedCopy>> {
+    front.get_as(&format!("{}?{}=1", copies::route(container), copies::CHANGES_PARAMETER)).await
+}
+
 /// Whether no container has changed the copy. Returns `None` if the front cannot tell.
 async fn is_unchanged(front: &mut Front, container: &str, volume: &str) -> Result<Option<bool>> {
-    let path = format!("{}?{}=1", copies::route(container), copies::CHANGES_PARAMETER);
-    let listed: Vec<ListedCopy> = front.get_as(&path).await?;
+    let listed = list_with_changes(front, container).await?;
     Ok(listed.iter().find(|copy| copy.volume == volume).and_then(|copy| copy.is_unchanged))
 }
 
@@ -245,6 +256,30 @@ fn new_folder_note(finder: &CopyFinder, volume: &str, root: &Path) -> Option<Str
         "{} is {what}, so it gets a fresh copy. What containers wrote to the earlier one is kept in the volume {earlier}",
         root.display()
     ))
+}
+
+/// The user cannot see what containers have written, and may believe that a run starts from an empty folder.
+/// `reused` has the local path of each volume.
+async fn earlier_results_notes(front: &mut Front, container: &str, reused: &BTreeMap<&str, PathBuf>) -> Vec<String> {
+    let mut notes = Vec::new();
+    if reused.is_empty() {
+        return notes;
+    }
+    // A missing note must not stop the container.
+    for copy in list_with_changes(front, container).await.unwrap_or_default() {
+        // A copy from version 0.5 always counts as changed, so the note cannot be certain.
+        if copy.is_unchanged == Some(false)
+            && let Some(root) = reused.get(copy.volume.as_str())
+        {
+            notes.push(format!(
+                "the copy of {} keeps any files that earlier containers wrote there. To delete those files for good, \
+                 remove the containers, and run `docker volume rm {}`",
+                root.display(),
+                copy.volume
+            ));
+        }
+    }
+    notes
 }
 
 fn removal_note(volume: &str, root: &Path) -> String {

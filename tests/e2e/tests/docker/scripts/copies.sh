@@ -275,6 +275,15 @@ remade_subfolder() {
     docker rm -f builder
 }
 
+earlier_results_are_named() {
+    enter_laptop
+    mkdir out
+    in_out() { docker run --rm -v "$PWD/out:/out" "$IMAGE" "$@"; }
+    in_out true
+    exits 0 'stay on the agent$' in_out touch /out/cache
+    exits 0 'the copy of .*/out keeps any files that earlier containers wrote' in_out true
+}
+
 # A job deploys a project that mounts its own folder, and then removes its checkout.
 removed_checkout() {
     enter_laptop
