@@ -21,9 +21,9 @@ impl Target {
         match &detail.spec.array {
             Some(array) if elements.indices().any(|index| array.has(index)) => None,
             Some(array) => Some(format!("job {id} has no part {elements}; its array is {array}")),
-            None if detail.spec.tasks() > 1 => {
-                Some(format!("job {id} is not an array; --rank {elements} chooses one of its tasks"))
-            }
+            None if detail.spec.tasks() > 1 => Some(format!(
+                "job {id} is not an array; --rank {elements} chooses one of its tasks for `proffer job logs`"
+            )),
             None => Some(format!("job {id} is not an array; use {id} without an index")),
         }
     }
