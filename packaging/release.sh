@@ -65,7 +65,11 @@ step_upgrade() {
     source=$target/releases/package-$previous
     git worktree prune
     [ -d "$source" ] || git worktree add --detach "$source" "$previous"
-    [ -d "$source/target/packages" ] || env -u CARGO_TARGET_DIR "$source/packaging/build.sh"
+    if [ ! -d "$source/target/packages" ]; then
+        # The portable binary of 0.5 does not link, because it calls a function that glibc 2.17 lacks.
+        cargo build --locked --release --manifest-path "$source/Cargo.toml" --target-dir "$source/target" --package proffer
+        env -u CARGO_TARGET_DIR "$source/packaging/build.sh" --unchecked "$source/target/release/proffer"
+    fi
     tests/packaging/upgrade.sh "$source"/target/packages/*.deb target/packages/*.deb
 }
 step_docker_engines() { PROFFER_TEST_DOCKER_ENGINES=containerd,classic tests/run.sh --all docker::images; }
