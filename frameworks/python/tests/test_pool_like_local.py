@@ -118,7 +118,7 @@ PROJECTS |= {
     "changed object of a method": ({}, "print(*pool.map([1, 2].pop, [0, 0]))", "or the object of its method"),
     "unchanged values of a function": (
         {},
-        "import functools; print(*pool.map(functools.partial(max, [1], key=lambda one: one), [[0], [2]]))",
+        "import functools; print(*pool.map(functools.partial(max, [1], key=lambda value: value), [[0], [2]]))",
         None,
     ),
     "global that is read by name": (

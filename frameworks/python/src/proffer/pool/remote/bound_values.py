@@ -15,7 +15,7 @@ from typing import Any
 _CODE = (type, FunctionType, ModuleType)
 
 _PICKLE_BYTES_MAX = 2 << 20
-"""Only so much of a pickle counts, because the pickler needs memory for each object. Arrays count besides that."""
+"""The checksum stops here, because the pickler needs memory for each object. Arrays are not counted."""
 
 _PAUSE_PER_CHECK = 20
 """The pause between two checks, as a multiple of the time that a check takes."""
@@ -53,7 +53,7 @@ def _values_of(function: object) -> list[object]:
     return [] if value is None or isinstance(value, _CODE) else [value]
 
 
-class _EnoughError(Exception):
+class _SizeLimitError(Exception):
     pass
 
 
@@ -71,7 +71,7 @@ class _Checksum:
         self.value = zlib.crc32(content, self.value)
         self._written += len(content)
         if self._written > _PICKLE_BYTES_MAX:
-            raise _EnoughError
+            raise _SizeLimitError
 
 
 class _Pickler(pickle.Pickler):
@@ -85,7 +85,7 @@ def _checksum(values: list[object]) -> int | None:
     checksum = _Checksum()
     try:
         _Pickler(checksum, protocol=5, buffer_callback=checksum.add_array).dump(values)
-    except _EnoughError:
+    except _SizeLimitError:
         pass
     except Exception:
         return None
