@@ -2,7 +2,7 @@
 
 use super::{
     History,
-    model::{Job, Outcome},
+    model::{Job, Outcome, Owner},
     plan::Round,
 };
 use anyhow::{Context, Result, bail, ensure};
@@ -15,8 +15,20 @@ impl History {
         let listed = self.repeat(async || self.json("job list --all").await).await?;
         let work = fs::read_to_string(self.evidence.join("work.log"))?;
         for job in std::mem::take(&mut self.model.borrow_mut().jobs) {
-            check_job(&job, &listed, &work, round).with_context(|| format!("{job:?}"))?;
+            let context = || format!("{job:?}");
+            if let Some(found) = find_job(&job, &listed, round).with_context(context)? {
+                check_job(&job, found, &work, round).with_context(context)?;
+                self.check_name(&job, found).await.with_context(context)?;
+            }
         }
+        Ok(())
+    }
+
+    /// A job's name means that job for its owner, whatever the jobs of others are called.
+    async fn check_name(&self, job: &Job, found: &Value) -> Result<()> {
+        let shell = if job.owner == Owner::User { &self.user } else { &self.admin };
+        let shown = self.repeat(async || shell.run(&format!("proffer job show {}", job.name)).await).await?;
+        ensure!(shown.starts_with(&format!("job {} ", found["id"])), "its owner is shown another job: {shown}");
         Ok(())
     }
 }
@@ -36,15 +48,20 @@ fn check_rows(evidence: &str) -> Result<()> {
     Ok(())
 }
 
-fn check_job(job: &Job, listed: &[Value], work: &str, round: &Round) -> Result<()> {
-    let found: Vec<&Value> = listed.iter().filter(|found| found["name"] == job.name).collect();
-    let found = match found[..] {
-        [found] => found,
-        [] if job.outcome != Outcome::Done || round.has_restore() => return Ok(()),
-        _ => bail!("{} jobs have its name", found.len()),
-    };
+/// Returns None if the job is missing, and the history explains that.
+fn find_job<'a>(job: &Job, listed: &'a [Value], round: &Round) -> Result<Option<&'a Value>> {
+    let has_owner = |found: &Value| (found["user"] == "ann") == (job.owner == Owner::User);
+    let found: Vec<&Value> = listed.iter().filter(|found| found["name"] == job.name && has_owner(found)).collect();
+    match found[..] {
+        [found] => Ok(Some(found)),
+        [] if job.outcome != Outcome::Done || round.has_restore() => Ok(None),
+        _ => bail!("its owner has {} jobs of this name", found.len()),
+    }
+}
+
+fn check_job(job: &Job, found: &Value, work: &str, round: &Round) -> Result<()> {
     let count =
-        |what: &str, index: u64| work.lines().filter(|line| *line == format!("{what} {} {index}", job.name)).count();
+        |what: &str, index: u64| work.lines().filter(|line| *line == format!("{what} {} {index}", job.mark)).count();
     let ended = (0..job.elements).filter(|index| count("end", *index) > 0).count() as u64;
     let completed = found["elements"]["completed"].as_u64().unwrap_or(0);
     ensure!(completed <= ended, "only {ended} elements have done their work: {found}");

@@ -44,10 +44,20 @@ struct Write {
     outcome: Outcome,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Owner {
+    User,
+    Admin,
+}
+
 /// A job that the present round has submitted.
 #[derive(Debug, Clone)]
 pub(super) struct Job {
+    /// The job's name in the cluster. Two owners may use the same one.
     pub(super) name: String,
+    /// What the job's elements write into the evidence. No other job has the same mark.
+    pub(super) mark: String,
+    pub(super) owner: Owner,
     pub(super) elements: u64,
     pub(super) outcome: Outcome,
     pub(super) is_cancelled: bool,

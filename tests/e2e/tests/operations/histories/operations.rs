@@ -2,7 +2,7 @@
 
 use super::{
     History,
-    model::{ABSENT, Change, Job, Model, Outcome, Undo},
+    model::{ABSENT, Change, Job, Model, Outcome, Owner, Undo},
     note,
 };
 use crate::operations::cluster::PROGRAMS;
@@ -69,7 +69,9 @@ pub(super) enum Operation {
         elements: u64,
         seconds: u64,
     },
-    /// Changes the latest job.
+    /// The administrator submits a job with the name of the user's latest one.
+    SubmitSameName,
+    /// Changes the user's latest job, by its name.
     ChangeJob(JobVerb),
     /// The number chooses the container.
     Container(ContainerVerb, u64),
@@ -231,9 +233,13 @@ impl Operation {
             Self::Drain(node) => Request::of(format!("proffer agent drain {node}")),
             Self::Maintain(node) => Request::of(format!("proffer maintenance schedule {node} --in 3s --for 15s")),
             Self::Reactivate(node) => Request::of(format!("proffer agent reactivate {node}")),
-            Self::Submit { elements, seconds } => submission(model.unique("job"), *elements, *seconds),
+            Self::Submit { elements, seconds } => submission(new_job(model, *elements), *seconds),
+            Self::SubmitSameName => {
+                let name = model.jobs.last().filter(|job| job.owner == Owner::User)?.name.clone();
+                submission(Job { name, owner: Owner::Admin, ..new_job(model, 1) }, 8)
+            }
             Self::ChangeJob(verb) => {
-                let job = model.jobs.last_mut()?;
+                let job = model.jobs.iter_mut().rfind(|job| job.owner == Owner::User)?;
                 job.is_cancelled |= *verb == JobVerb::Cancel;
                 Request::of(format!("proffer job {} {}", format!("{verb:?}").to_lowercase(), job.name))
             }
@@ -260,11 +266,16 @@ impl Operation {
     }
 }
 
-fn submission(name: String, elements: u64, seconds: u64) -> Request {
-    let array = if elements > 1 { format!("--array 0-{}", elements - 1) } else { String::new() };
-    let command = format!("sh {PROGRAMS}/work {PROGRAMS}/work.log {name} {seconds}");
-    let request = Request::of(format!("proffer job submit -J {name} -c 0.3 --mem 32 {array} -- {command}"));
-    Request { job: Some(Job { name, elements, outcome: Outcome::Unknown, is_cancelled: false }), ..request }
+fn new_job(model: &mut Model, elements: u64) -> Job {
+    let mark = model.unique("job");
+    Job { name: mark.clone(), mark, owner: Owner::User, elements, outcome: Outcome::Unknown, is_cancelled: false }
+}
+
+fn submission(job: Job, seconds: u64) -> Request {
+    let array = if job.elements > 1 { format!("--array 0-{}", job.elements - 1) } else { String::new() };
+    let command = format!("sh {PROGRAMS}/work {PROGRAMS}/work.log {} {seconds}", job.mark);
+    let request = Request::of(format!("proffer job submit -J {} -c 0.3 --mem 32 {array} -- {command}", job.name));
+    Request { job: Some(job), ..request }
 }
 
 impl History {

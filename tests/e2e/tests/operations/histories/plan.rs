@@ -38,7 +38,7 @@ pub(super) struct Round {
 /// Draws an operation. The name is that of the one agent which the round may take out of service.
 type Draw = fn(&mut StdRng, &'static str) -> Operation;
 
-const DRAWS: [Draw; 16] = [
+const DRAWS: [Draw; 17] = [
     |random, _| apply(random, Quality::Good),
     |random, _| {
         let quality = pick(random, &[Quality::Crashing, Quality::Unhealthy, Quality::TooLarge]);
@@ -58,6 +58,7 @@ const DRAWS: [Draw; 16] = [
     |_, node| Operation::Maintain(node),
     |_, node| Operation::Reactivate(node),
     submit,
+    |_, _| Operation::SubmitSameName,
     |random, _| Operation::ChangeJob(pick(random, &[JobVerb::Hold, JobVerb::Release, JobVerb::Cancel])),
     |random, _| Operation::Container(pick(random, &ContainerVerb::ALL), random.random_range(1..=3)),
     |random, _| Operation::LimitJobs(random.random_bool(0.5)),
