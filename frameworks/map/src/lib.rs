@@ -19,7 +19,7 @@ use std::{collections::BTreeMap, pin::pin, time::Duration};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long tasks keep running while the scheduler is disconnected. A laptop may need that long to change its network.
-const FAILOVER: Duration = Duration::from_secs(60);
+pub const FAILOVER: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outcome {
@@ -77,6 +77,12 @@ pub enum Error {
     /// The caller stopped the job.
     #[error("stopped")]
     Stopped,
+    /// The master has removed the framework, usually after [`FAILOVER`].
+    #[error(
+        "the cluster has stopped the tasks, because it has not heard from this command for a minute, or because \
+         somebody has removed its framework. For work that outlasts your connection, use `proffer job submit`"
+    )]
+    Removed,
     /// The framework could not run.
     #[error(transparent)]
     Framework(#[from] proffer_framework::Error),
@@ -116,6 +122,7 @@ pub async fn run(
             ended = &mut running => match ended {
                 // All inputs have run, and the failover timeout removes the framework.
                 Ok(_) | Err(proffer_framework::Error::TeardownUnconfirmed(_)) => false,
+                Err(proffer_framework::Error::Removed(_)) => return Err(Error::Removed),
                 Err(error) => return Err(error.into()),
             },
             () = stop => {

@@ -22,8 +22,6 @@ use scheduler::RunScheduler;
 use std::{os::fd::AsFd, process::ExitCode, time::Duration};
 use tokio::{sync::mpsc, task::LocalSet};
 
-/// How long the tasks outlive a lost scheduler. A laptop may need that long to change its network.
-const FAILOVER: Duration = Duration::from_secs(60);
 /// How long a master may take to answer at first.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -105,7 +103,7 @@ pub(crate) async fn run(options: Box<Options>) -> Result<ExitCode> {
     let name = options.name.clone().unwrap_or_else(|| tasks::title(&options));
     let mut builder = Framework::builder(format!("run {name}"))
         .skip_reservations()
-        .failover_timeout(FAILOVER)
+        .failover_timeout(framework_map::FAILOVER)
         .connect_timeout(CONNECT_TIMEOUT);
     for master in options.master.masters.iter() {
         builder = builder.master(master.as_str());
@@ -140,6 +138,7 @@ pub(crate) async fn run(options: Box<Options>) -> Result<ExitCode> {
     match ended {
         // The tasks' result stands, and the failover timeout removes the framework.
         Err(error @ proffer_framework::Error::TeardownUnconfirmed(_)) => eprintln!("proffer: warning: {error}"),
+        Err(proffer_framework::Error::Removed(_)) => return Err(framework_map::Error::Removed.into()),
         ended => drop(ended?),
     }
     if let Some(task) = left_files::first_task(options.master.operator(), scheduler.sandboxes()).await {

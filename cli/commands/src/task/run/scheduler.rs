@@ -358,7 +358,7 @@ impl Scheduler for RunScheduler {
         }
         if status.state.is_terminal() || status.state == TaskState::Unknown {
             let code = code_of(&status);
-            let is_unexplained = code != 0 && (status.exit_code.is_none() || self.prefixes);
+            let is_unexplained = code != 0 && (status.exit_code.is_none_or(|own| own == 0) || self.prefixes);
             let was_oom_killed = status.reason == Some(Reason::ContainerLimitationMemory);
             if (is_unexplained || was_oom_killed) && self.interrupted == 0 {
                 let message = if status.message.is_empty() { String::new() } else { format!(": {}", status.message) };
