@@ -119,8 +119,12 @@ fn address_of(frameworks: &[v1::FrameworkRecord], name: &str) -> String {
 
 async fn of_administrator(directory: &Path, operator: Operator) -> Result<Token> {
     let credential = proffer_client::credentials::role_files::credential_in(directory)?;
-    let credential = credential
-        .ok_or_else(|| usage(format!("--as-master: {} contains no master certificate", directory.display())))?;
+    let credential = credential.ok_or_else(|| {
+        let path = directory.display();
+        usage(format!(
+            "--as-master: {path} contains no master certificate; if that master is still starting, try again"
+        ))
+    })?;
     let mut operator = operator.with_credential(credential);
     let users = overview(&mut operator, false).await?.users;
     let administrator =

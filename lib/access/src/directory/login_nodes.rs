@@ -58,7 +58,7 @@ impl Directory {
         if self.is_name_retired(name) {
             return Err(Refusal::Unauthenticated(format!(
                 "the user {name} was removed from this cluster; an operator can undo that with `proffer user add {name} \
-                 --restore --unix-user {name}`"
+                 --restore --unix-user {name} --may PERMISSIONS`"
             )));
         }
         let unlisted = Account { unix_user: Some(name.to_owned()), ..node.account.clone() };

@@ -73,7 +73,7 @@ impl Copies {
         if let Some((container, listed)) = bind_mounts_of(front, path).await
             && let Err(error) = self.send_edits(front, &container, &listed, &mut notes).await
         {
-            notes.push(format!("the command runs with an outdated copy of your files: {error:#}"));
+            notes.push(format!("the command runs with an outdated or incomplete copy of your files: {error:#}"));
         }
         super::print(&notes);
         notes
