@@ -270,3 +270,49 @@ def test_a_queue_with_a_file_repeats_nothing_of_an_agent_that_was_cut_off(tmp_pa
         world.advance(5)
         finish(world, len(NAMES))
         assert (sorted(world.started()), len(runner.queue)) == (NAMES, 0)
+
+
+class Mixed(Runner):
+    """Runs a service beside its queue."""
+
+    def __init__(self, request, *queued):
+        super().__init__(names=[])
+        self.request, self.services = request, [proffer.Task("service", "work", cpus=2, mem=64)]
+        for name in queued:
+            self.queue.push(proffer.Task(name, "work", cpus=2, mem=64))
+
+    def on_subscribed(self, *_):
+        if self.request == "revive":
+            self.revive()
+
+    def on_offers(self, offers):
+        for offer in offers:
+            if self.services and self.services[0].resources in offer.resources:
+                self.launch(offer, self.services.pop())
+            else:
+                self.queue.on_offers([offer])
+
+    def after_events(self):
+        demands = [proffer.Demand("service", service.resources, 1) for service in self.services]
+        if self.request == "demand before":
+            self.set_demands(demands)
+        self.queue.after_events()
+        if self.request == "demand after":
+            self.set_demands(demands)
+
+
+@pytest.mark.parametrize("asks", ["revive", "demand before", "demand after"])
+def test_an_empty_queue_leaves_the_offers_on_for_a_service_whose_agent_comes_later(world, asks):
+    world.start(Mixed(asks))
+    world.add_agent("a", "cpus:2;mem:1024")
+    assert world.running() == ["service"]
+
+
+@pytest.mark.parametrize("asks", ["demand before", "demand after"])
+def test_the_demands_of_a_scheduler_and_of_its_queue_both_count(world, asks):
+    for name in "abcde":
+        world.add_agent(name, "cpus:2;mem:1024")
+    world.add_competitor("cpus:1;mem:64", 10)
+    world.start(Mixed(asks, "queued"))
+    world.advance(60)
+    assert sorted(world.running()) == ["queued", "service"]

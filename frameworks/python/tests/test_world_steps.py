@@ -64,6 +64,18 @@ def test_the_manuals_rust_example_is_a_test_of_the_sdk():
     assert examples("rust") == [(REPOSITORY / "frameworks/sdk/tests/testing/manual.rs").read_text()]
 
 
+def test_no_offer_arrives_between_suppress_and_revive(world):
+    scheduler = world.start(Recorder(small("t")))
+    world.delay_calls()
+    world.add_agent("a")
+    world.add_agent("b")
+    world.deliver_calls()
+    assert [offer.hostname for offer in scheduler.offers] == ["a"]
+    scheduler.revive()
+    world.settle()
+    assert "b" in [offer.hostname for offer in scheduler.offers]
+
+
 def test_timers_follow_the_simulated_time(world):
     scheduler, times = start(world), []
 

@@ -109,10 +109,12 @@ impl Context<'_> {
 
     /// Resumes offers for these roles. An empty list means all roles.
     pub fn revive_roles(&mut self, roles: impl IntoIterator<Item = Role>) {
+        self.queues.has_other_work = true;
         self.calls.push(UserCall::Revive(roles.into_iter().collect()));
     }
 
-    /// Stops offers until the scheduler calls [`Context::revive`].
+    /// Stops offers until the scheduler calls [`Context::revive`]. The driver declines offers that are still on their
+    /// way. The scheduler keeps those that it already has.
     pub fn suppress(&mut self) {
         self.suppress_roles([]);
     }
@@ -135,10 +137,14 @@ impl Context<'_> {
     /// list if it has changed, and sends it again to a new leader. Lower a demand's count when you launch its tasks,
     /// and don't suppress offers while you have demands.
     ///
+    /// The demands of the scheduler's [`crate::TaskQueue`]s follow those of this list.
+    ///
     /// A list may have at most 256 demands, and their ids must differ. If the list is invalid, the driver calls
     /// [`crate::Scheduler::refused`], and the master keeps the previous list.
     pub fn set_demands(&mut self, demands: impl IntoIterator<Item = crate::Demand>) {
-        self.calls.push(UserCall::SetDemands(demands.into_iter().collect()));
+        self.queues.own_demands = demands.into_iter().collect();
+        self.queues.has_other_work = true;
+        self.send_demands();
     }
 
     /// Lets the master ask the scheduler to end tasks. From now on, the driver calls [`crate::Scheduler::release`] if

@@ -187,7 +187,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
                 }
                 Effect::Call { call, session, body } => self.call(call, session, body),
                 Effect::Deliver(event) => {
-                    self.handlers.deliver(self.scheduler, event);
+                    self.handlers.on_event(self.scheduler, &self.session, event);
                     self.keep_alive().await;
                 }
                 Effect::Answer { ticket, result } => self.handlers.answer(self.scheduler, ticket, result),

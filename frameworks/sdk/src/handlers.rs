@@ -7,8 +7,11 @@ use crate::{
     timers::{Clock, Timers},
 };
 use framework_core::{Effect, Input, Moment, Outcome, Session, Ticket, Unanswered, UserCall};
-use proto_types::{SchedulerEvent, TaskId, scheduling::Reply, time::Monotonic};
-use std::collections::HashMap;
+use proto_types::{
+    Offer, OfferId, SchedulerEvent, TaskId, demand::OfferDetails, offer::REFUSE_DEFAULT, scheduling::Reply,
+    time::Monotonic,
+};
+use std::collections::{BTreeSet, HashMap};
 use tokio::sync::oneshot;
 
 /// A [`crate::TaskQueue`] asks the master whether the queue's next task can ever run. That request always uses this
@@ -37,6 +40,8 @@ pub(crate) struct Handlers {
     /// scheduler has got an event, an expired timer or a wake-up.
     has_delivered: bool,
     calls: Vec<UserCall>,
+    /// The details of the offers that the session delivers next.
+    offer_details: Vec<OfferDetails>,
     state: Option<State>,
     answers: HashMap<Ticket, oneshot::Sender<Result<Reply, Unanswered>>>,
     next_ticket: u64,
@@ -56,6 +61,7 @@ impl Handlers {
             subscribed: false,
             has_delivered: false,
             calls: Vec::new(),
+            offer_details: Vec::new(),
             state: None,
             answers: HashMap::new(),
             next_ticket: 0,
@@ -146,7 +152,34 @@ impl Handlers {
         }
     }
 
-    pub(crate) fn deliver(&mut self, scheduler: &mut impl Scheduler, event: SchedulerEvent) {
+    pub(crate) fn on_event(&mut self, scheduler: &mut impl Scheduler, session: &Session, event: SchedulerEvent) {
+        match event {
+            SchedulerEvent::OfferDetails(details) => self.offer_details = details,
+            SchedulerEvent::Offers(offers) => self.on_offers(scheduler, session, offers),
+            event => self.deliver(scheduler, event),
+        }
+    }
+
+    /// Declines the offers that were already on their way when the scheduler suppressed their role, and delivers the
+    /// others. Otherwise a scheduler that launches a task and then suppresses offers could launch that task again.
+    fn on_offers(&mut self, scheduler: &mut impl Scheduler, session: &Session, mut offers: Vec<Offer>) {
+        let mut details = std::mem::take(&mut self.offer_details);
+        let suppressed = session.suppressed_roles(&self.calls);
+        let late: BTreeSet<OfferId> =
+            offers.extract_if(.., |offer| suppressed.contains(&offer.role)).map(|offer| offer.id).collect();
+        if !late.is_empty() {
+            details.retain(|details| !late.contains(&details.offer));
+            self.context().decline_for(late, REFUSE_DEFAULT);
+        }
+        if !details.is_empty() {
+            self.deliver(scheduler, SchedulerEvent::OfferDetails(details));
+        }
+        if !offers.is_empty() {
+            self.deliver(scheduler, SchedulerEvent::Offers(offers));
+        }
+    }
+
+    fn deliver(&mut self, scheduler: &mut impl Scheduler, event: SchedulerEvent) {
         self.has_delivered = true;
         let was_subscribed = self.subscribed;
         match event {

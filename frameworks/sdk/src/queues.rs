@@ -1,7 +1,9 @@
-//! Combines the demands of all [`crate::TaskQueue`]s of one scheduler. The scheduler has only one list of demands and
-//! one stream of offers, so its queues must share both.
+//! Combines the demands of a scheduler with those of its [`crate::TaskQueue`]s. The master keeps only one list of demands
+//! and one stream of offers for a scheduler, so all of them must share both.
 
 use crate::{Context, Demand, Resources};
+use framework_core::UserCall;
+use proto_types::demand::DEMANDS_MAX;
 use std::sync::{Arc, Weak};
 
 /// The resources that a queue's next task needs, and the number of waiting tasks that need the same resources.
@@ -11,17 +13,16 @@ type Waiting = (Resources, usize);
 pub(crate) struct Queues {
     /// The queues and their waiting tasks. The weak pointer shows when a queue was dropped.
     members: Vec<(Weak<()>, Option<Waiting>)>,
+    /// The list that the scheduler itself has last set.
+    pub(crate) own_demands: Vec<Demand>,
     is_suppressed: bool,
-    /// Whether the scheduler also has tasks that belong to none of its queues. If so, offers are never suppressed,
-    /// because the scheduler may need offers to replace these tasks.
-    pub(crate) has_other_tasks: bool,
+    /// Whether the scheduler has work outside its queues: it has revived offers, has set demands, or has other tasks.
+    /// The queues then never suppress offers.
+    pub(crate) has_other_work: bool,
 }
 
 impl Context<'_> {
-    /// Updates the demand of one queue, and then sends the demands of all queues to the master as one list. `waiting`
-    /// is `None` if the queue has no waiting tasks.
-    ///
-    /// Also suppresses offers when the scheduler no longer needs any, and revives offers when it needs them again.
+    /// Updates the demand of one queue. `waiting` is `None` if the queue has no waiting tasks.
     pub(crate) fn update_demands(&mut self, queue: &Arc<()>, waiting: Option<Waiting>) {
         let members = &mut self.queues.members;
         let own = Arc::downgrade(queue);
@@ -30,20 +31,24 @@ impl Context<'_> {
             Some((_, known)) => *known = waiting,
             None => members.push((own, waiting)),
         }
-        let demand = |(position, (_, waiting)): (usize, &(_, Option<Waiting>))| {
-            let (size, count) = waiting.as_ref()?;
-            Some(Demand::new(
-                if position == 0 { "queue".to_owned() } else { format!("queue-{position}") },
-                size,
-                *count,
-            ))
-        };
-        let demands: Vec<Demand> = members.iter().enumerate().filter_map(demand).collect();
-        let is_idle = demands.is_empty() && !self.queues.has_other_tasks;
-        self.set_demands(demands);
+        self.send_demands();
+    }
+
+    /// Sends all demands as one list. It also suppresses offers when nothing needs them, and revives them afterwards.
+    pub(crate) fn send_demands(&mut self) {
+        let mut demands = self.queues.own_demands.clone();
+        for (position, (_, waiting)) in self.queues.members.iter().enumerate() {
+            let Some((size, count)) = waiting else { continue };
+            let id = if position == 0 { "queue".to_owned() } else { format!("queue-{position}") };
+            if demands.len() < DEMANDS_MAX && demands.iter().all(|other| other.id != id) {
+                demands.push(Demand::new(id, size, *count));
+            }
+        }
+        let is_idle = demands.is_empty() && !self.queues.has_other_work;
+        self.calls.push(UserCall::SetDemands(demands));
         match (std::mem::replace(&mut self.queues.is_suppressed, is_idle), is_idle) {
             (false, true) => self.suppress(),
-            (true, false) => self.revive(),
+            (true, false) => self.calls.push(UserCall::Revive(Vec::new())),
             _ => {}
         }
     }

@@ -227,7 +227,7 @@ impl TaskQueue {
             return None;
         }
         let Some(entry) = self.launched.get_mut(&status.task) else {
-            context.queues.has_other_tasks |= !has_ended(status.state);
+            context.queues.has_other_work |= !has_ended(status.state);
             return Some(status);
         };
         entry.has_run |= status.state == TaskState::Running;

@@ -31,6 +31,7 @@ mod reconcile;
 mod reconciled;
 mod replies;
 mod stored_state;
+mod suppression;
 mod tasks;
 mod updates;
 mod user_calls;

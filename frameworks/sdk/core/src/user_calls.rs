@@ -1,6 +1,8 @@
 //! Handles the calls that the scheduler makes.
 
-use crate::{Effect, STOP_TIMEOUT, Session, Stopping, TEARDOWN_TIMEOUT, Unanswered, UserCall, outgoing::Outgoing};
+use crate::{
+    Effect, STOP_TIMEOUT, Session, Stopping, TEARDOWN_TIMEOUT, Unanswered, UserCall, outgoing::Outgoing, suppression,
+};
 use proto_types::{Filters, KillPolicy, OfferId, Role, SchedulerEvent, TaskId, reconcile::Query, scheduling::Refusal};
 use std::{collections::BTreeSet, time::Duration};
 
@@ -9,12 +11,13 @@ const WAITING_MAX: usize = 10_000;
 
 impl Session {
     pub(crate) fn on_user_call(&mut self, call: UserCall) {
+        suppression::apply(&call, &self.config.framework.roles, &mut self.config.wants.suppressed);
         match call {
             UserCall::WriteState(changes) => self.on_write_state(changes),
             UserCall::Accept { acceptances, all_or_nothing } => self.on_accept(acceptances, all_or_nothing),
             UserCall::Decline { offers, filters } => self.on_decline(offers, filters),
-            UserCall::Revive(roles) => self.on_revive(roles),
-            UserCall::Suppress(roles) => self.on_suppress(roles),
+            UserCall::Revive(roles) => self.enqueue(Outgoing::Revive(roles)),
+            UserCall::Suppress(roles) => self.enqueue(Outgoing::Suppress(roles)),
             UserCall::SetRoles(roles) => self.on_set_roles(roles),
             UserCall::SetDemands(demands) => self.on_set_demands(demands),
             UserCall::ReleaseOnRequest => self.on_release_on_request(),
@@ -65,27 +68,8 @@ impl Session {
         }
     }
 
-    fn on_revive(&mut self, roles: Vec<Role>) {
-        let revived: BTreeSet<&Role> = roles.iter().collect();
-        self.config.wants.suppressed.retain(|role| !revived.is_empty() && !revived.contains(role));
-        self.enqueue(Outgoing::Revive(roles));
-    }
-
-    fn on_suppress(&mut self, roles: Vec<Role>) {
-        let own = &self.config.framework.roles;
-        let suppressed = &mut self.config.wants.suppressed;
-        let mut active: BTreeSet<&Role> = own.iter().collect();
-        for role in suppressed.iter() {
-            active.remove(role);
-        }
-        let added = if roles.is_empty() { own } else { &roles };
-        suppressed.extend(added.iter().filter(|role| active.remove(role)).cloned());
-        self.enqueue(Outgoing::Suppress(roles));
-    }
-
     fn on_set_roles(&mut self, roles: Vec<Role>) {
         let kept: BTreeSet<&Role> = roles.iter().collect();
-        self.config.wants.suppressed.retain(|role| kept.contains(role));
         self.config.wants.constraints.retain(|role, _| kept.contains(role));
         self.config.framework.roles = roles;
         let framework = Box::new(self.config.framework.clone());

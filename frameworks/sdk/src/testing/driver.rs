@@ -105,7 +105,7 @@ impl<S: Scheduler> Driver<S> {
                     self.methods.insert(call.0, method);
                     cluster.call(call.0, method, request);
                 }
-                Effect::Deliver(event) => self.handlers.deliver(&mut self.scheduler, event),
+                Effect::Deliver(event) => self.handlers.on_event(&mut self.scheduler, &self.session, event),
                 Effect::Answer { ticket, result } => self.handlers.answer(&mut self.scheduler, ticket, result),
                 Effect::Keep { framework, cluster } => self.identity = Some((framework, cluster)),
                 Effect::Warn(warning) => crate::scheduler::warn(&warning),

@@ -4,5 +4,7 @@ mod demands;
 mod faults;
 mod manual;
 mod queue;
+mod queue_and_service;
 mod steps;
+mod suppression;
 mod task_queue;

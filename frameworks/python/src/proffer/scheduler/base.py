@@ -111,10 +111,11 @@ class BaseScheduler:
 
     def revive(self, roles: str | Iterable[str] = ()) -> None:
         """Resumes offers, also of declined resources. Default: for all roles."""
+        self._proffer_pending.demands.has_other_work = True
         self._proffer_pending.put(messages.Revive(valid_roles("roles", roles)))
 
     def suppress(self, roles: str | Iterable[str] = ()) -> None:
-        """Stops offers until `revive`. Default: for all roles."""
+        """Stops offers until `revive`, and declines those that are still on their way. Default: for all roles."""
         self._proffer_pending.put(messages.Suppress(valid_roles("roles", roles)))
 
     def set_demands(self, demands: Demand | Iterable[Demand]) -> None:
@@ -122,8 +123,9 @@ class BaseScheduler:
 
         The master keeps freed room for the demands, and offers it once it is enough. So decline offers that are too
         small. Call this whenever the list may have changed: only changes are sent, and a new leader gets it again.
+        The demands of the scheduler's queues follow those of this list.
         """
-        self._proffer_pending.put(messages.SetDemands(valid_demands(demands)))
+        self._proffer_pending.demands.set_own(valid_demands(demands))
 
     def release_on_request(self) -> None:
         """From now on, `on_release` is called if the framework has more than its fair share while others wait."""

@@ -12,7 +12,7 @@ from proffer.scheduler.settings import Constraint, OfferConstraints, valid_count
 from proffer.types import Unavailability
 from proffer.v1 import scheduler_pb2, types_pb2
 
-_DEMANDS_MAX = 256
+DEMANDS_MAX = 256
 # The rest of the master's 256 KiB is for the request's other fields.
 _DEMANDS_BYTES_MAX = 255 * 1024
 _ID_BYTES_MAX = 256
@@ -103,8 +103,8 @@ class Demand:
 def valid_demands(demands: Demand | Iterable[Demand]) -> list[types_pb2.Demand]:
     """Checks the limits for which the master would refuse the whole list."""
     waiting = [one for one in map(Demand.to_proto, one_or_many("demands", Demand, demands)) if one.count]
-    if len(waiting) > _DEMANDS_MAX:
-        raise ValueError(f"demands: has {len(waiting)} entries; set only the {_DEMANDS_MAX} most important ones")
+    if len(waiting) > DEMANDS_MAX:
+        raise ValueError(f"demands: has {len(waiting)} entries; set only the {DEMANDS_MAX} most important ones")
     if repeated := [name for name, times in Counter(one.id for one in waiting).items() if times > 1]:
         raise ValueError(f"demands: the id {repeated[0]!r} appears twice")
     if (size := scheduler_pb2.SetDemandsRequest(demands=waiting).ByteSize()) > _DEMANDS_BYTES_MAX:

@@ -19,8 +19,10 @@ from google.protobuf.message import Message
 from proffer.scheduler.core import messages
 from proffer.scheduler.core.messages import SECOND, Config, Identity, NetworkInput, SchedulerStopped, WaitEnded
 from proffer.scheduler.core.session import Session
+from proffer.scheduler.packing import REFUSE_DEFAULT
 from proffer.scheduler.pending_calls import Answer, Confirmation, Timer
 from proffer.scheduler.state import State
+from proffer.types import Offer
 from proffer.v1 import scheduler_pb2
 
 if TYPE_CHECKING:
@@ -245,6 +247,20 @@ class Driver:
     def _call_handler(self, name: str, *arguments: object) -> object:
         return getattr(self._scheduler, name)(*arguments)
 
+    def _handler(self, name: str) -> Callable[..., object]:
+        return self._on_offers if name == "on_offers" else partial(self._call_handler, name)
+
+    def _on_offers(self, offers: list[Offer]) -> object:
+        """Declines the offers that were on their way when the scheduler suppressed their role, and delivers the others.
+
+        Otherwise a scheduler that launches a task and then suppresses offers could launch that task again.
+        """
+        suppressed = self._session.suppressed_roles(self._pending.calls())
+        if late := [offer.id for offer in offers if offer.role in suppressed]:
+            self._pending.put(messages.Decline(late, round(REFUSE_DEFAULT * 1000)))
+        wanted = [offer for offer in offers if offer.role not in suppressed]
+        return self._call_handler("on_offers", wanted) if wanted else None
+
     def _fail(self, error: BaseException | None) -> None:
         """No handler runs from now on, and the calls and writes of this batch are not sent."""
         # A handler that waited for an answer must not hide why the session has ended.
@@ -331,7 +347,7 @@ class Driver:
             match effect:
                 case messages.Deliver(handler, arguments) if not self._has_failed:
                     self._has_delivered = True
-                    self._work.append(partial(self._call_handler, handler, *arguments))
+                    self._work.append(partial(self._handler(handler), *arguments))
                 case messages.SendCall(call, method, request):
                     self._transport.call(call, method, request)
                 case messages.OpenStream(stream, leader, subscription):

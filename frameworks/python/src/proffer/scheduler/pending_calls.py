@@ -10,6 +10,7 @@ from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from proffer.scheduler.core.messages import Ask, SchedulerStopped, Stop, Teardown, UserCall
+from proffer.scheduler.shared_demands import SharedDemands
 
 if TYPE_CHECKING:
     from proffer.scheduler.driver import Driver
@@ -88,6 +89,7 @@ class PendingCalls:
         self.driver: Driver | None = None
         self.state: State | None = None
         self.clock: Callable[[], float] = time.monotonic
+        self.demands = SharedDemands(self.put)
         self._lock = threading.RLock()
         self._calls: list[UserCall] = []
         self._timers: list[Timer] = []
@@ -121,6 +123,10 @@ class PendingCalls:
                 self._calls.append(item)
             if self.driver and (is_first or isinstance(item, Stop | Teardown)):
                 self.driver.wake()
+
+    def calls(self) -> list[UserCall]:
+        with self._lock:
+            return list(self._calls)
 
     def take_calls(self) -> list[UserCall]:
         with self._lock:

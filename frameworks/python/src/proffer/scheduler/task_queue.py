@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from proffer.resources import Resources
 from proffer.scheduler.base import BaseScheduler, log
 from proffer.scheduler.chains import Chains
-from proffer.scheduler.demand import Demand
+from proffer.scheduler.demand import Demand, valid_demands
 from proffer.scheduler.packing import Packing
 from proffer.scheduler.pending_calls import Answer
 from proffer.scheduler.queue_file import QueueFile, launch_id
@@ -80,16 +80,6 @@ class _Launch:
         return not self.tasks or self.size <= _LAUNCH_BYTES_MAX
 
 
-@dataclasses.dataclass
-class _Queues:
-    """The queues of one scheduler, which share its demands and offers."""
-
-    all: list[weakref.ref[TaskQueue]] = dataclasses.field(default_factory=list)
-    is_suppressed: bool = False
-    has_other_tasks: bool = False
-    """Whether the scheduler has tasks outside its queues. It needs offers to replace them."""
-
-
 def _without_volume_reservations(offered: Resources) -> Resources:
     """Leaves out the reservations whose volume is free. Their room is for the task that has its data there."""
     kept = {kind.reservation_id for kind, _ in offered.items() if kind.volume_id}
@@ -126,8 +116,10 @@ class TaskQueue:
         """The launches that the queue has killed, until they end. Their updates are not passed on."""
         self._chains = Chains()
         self._has_warned_of_id = False
-        self._queues: _Queues = vars(scheduler).setdefault("_proffer_queues", _Queues())
-        self._queues.all.append(weakref.ref(self))
+        self._demands = scheduler._proffer_pending.demands
+        self._queues: list[weakref.ref[TaskQueue]] = vars(scheduler).setdefault("_proffer_queues", [])
+        """All queues of the scheduler."""
+        self._queues.append(weakref.ref(self))
         self._restored: dict[str, _Entry] = {}
         """The stored tasks that have not been pushed again yet."""
         self._explained: tuple[Resources, float] | None = None
@@ -150,7 +142,7 @@ class TaskQueue:
         self._waiting.append(_Entry(task))
         self._sizes[task.resources] += 1
         # Outside of a handler, no `after_events` follows, and no offer would arrive either.
-        if self._queues.is_suppressed:
+        if self._demands.is_suppressed:
             self._state_demand()
 
     def cancel(self, task_id: str) -> None:
@@ -189,7 +181,7 @@ class TaskQueue:
                 self._kill(status.task_id)
             return None
         if (entry := self._launched.get(status.task_id)) is None:
-            self._queues.has_other_tasks |= not _has_ended(status)
+            self._demands.has_other_work |= not _has_ended(status)
             return status
         entry.has_run |= status.state is TaskState.RUNNING
         if entry.was_dropped(status):
@@ -270,17 +262,13 @@ class TaskQueue:
         answer.add_done_callback(lambda _: warn(answer))
 
     def _state_demand(self) -> None:
-        queues, demands = self._queues, []
-        queues.all = [reference for reference in queues.all if reference() is not None]
-        for position, reference in enumerate(queues.all):
+        demands = []
+        self._queues[:] = [reference for reference in self._queues if reference() is not None]
+        for position, reference in enumerate(self._queues):
             if (queue := reference()) is not None and queue._waiting:
                 size = queue._waiting[0].task.resources
                 demands.append(Demand(f"queue-{position}" if position else "queue", size, queue._sizes[size]))
-        self._scheduler.set_demands(demands)
-        is_idle = not demands and not queues.has_other_tasks
-        if queues.is_suppressed != is_idle:
-            queues.is_suppressed = is_idle
-            (self._scheduler.suppress if is_idle else self._scheduler.revive)()
+        self._demands.set_of_queues(valid_demands(demands))
 
     def _fill(self, offer: Offer) -> _Launch:
         packing, launch = Packing(offer), _Launch(offer.agent_id)

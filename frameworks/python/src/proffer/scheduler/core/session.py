@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
 from proffer import errors
@@ -81,6 +82,15 @@ class Session:
     @property
     def unhandled_count(self) -> int:
         return len(self._updates.unhandled)
+
+    def suppressed_roles(self, pending: Iterable[messages.UserCall]) -> set[str]:
+        """The roles that are suppressed after the calls that the scheduler has made, but the session has not got."""
+        subscribe = scheduler_pb2.SubscribeRequest()
+        subscribe.CopyFrom(self._subscribe)
+        for call in pending:
+            if isinstance(call, messages.Revive | messages.Suppress | messages.UpdateFramework):
+                _change_subscription(subscribe, call)
+        return set(subscribe.suppressed_roles)
 
     def handle(self, now: int, jitter_permille: int, message: Input) -> list[Effect]:
         """Handles an input, and returns the effects to perform in order."""
