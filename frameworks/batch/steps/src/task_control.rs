@@ -5,7 +5,12 @@ use proto_types::old_forms;
 use std::path::Path;
 
 pub(crate) fn is_preempted(sandbox: &Path) -> bool {
-    read(sandbox).is_some_and(|control| control.preemption.is_some())
+    preemption_signal(sandbox).is_some()
+}
+
+/// The signal that the agents send to all processes of the job, if it is being preempted.
+pub(crate) fn preemption_signal(sandbox: &Path) -> Option<i32> {
+    Some(read(sandbox)?.preemption?.signal)
 }
 
 pub(crate) fn read(sandbox: &Path) -> Option<TaskControl> {

@@ -6,6 +6,8 @@ use nix::{sys::signal::Signal, unistd::Pid};
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Asked {
     Nobody,
+    /// All have got the signal of a preemption. SIGTERM follows after its grace time.
+    ByOtherSignal,
     /// These have got SIGTERM. The rest gets it after their end.
     MainPrograms(Vec<Process>),
     All,
@@ -14,7 +16,7 @@ pub(crate) enum Asked {
 impl Asked {
     /// Sends SIGTERM to the main programs of the task with this first process, unless it has been asked before.
     pub(crate) fn ask_main_programs(&mut self, first: Pid, members: &[i32]) {
-        if *self != Self::Nobody {
+        if !matches!(self, Self::Nobody | Self::ByOtherSignal) {
             return;
         }
         let first = Process::of(first.as_raw());
@@ -27,8 +29,11 @@ impl Asked {
 
     /// Notes that all processes get this signal.
     pub(crate) fn on_signal(&mut self, signal: Signal) {
-        if signal == Signal::SIGTERM {
-            *self = Self::All;
+        match signal {
+            Signal::SIGTERM => *self = Self::All,
+            Signal::SIGSTOP | Signal::SIGCONT | Signal::SIGKILL => {}
+            _ if *self == Self::Nobody => *self = Self::ByOtherSignal,
+            _ => {}
         }
     }
 

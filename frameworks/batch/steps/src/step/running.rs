@@ -17,7 +17,7 @@ use crate::{
         signals,
         wire::{Frame, Kind},
     },
-    task_control::is_preempted,
+    task_control::{is_preempted, preemption_signal},
 };
 use batch_api::{
     ResourceUsage,
@@ -317,6 +317,12 @@ impl<'a> Running<'a> {
 
     fn signal_all(&self, local: i32) {
         let Some(signal) = signals::from_local(local) else { return };
+        // The tasks get a preemption's signal from their agents, and a second one would interrupt their checkpoints.
+        // Their supervisors make that decision for SIGTERM, which also ends steps of a job that continues.
+        let sandbox = self.layout.step.variable("PROFFER_SANDBOX");
+        if local != libc::SIGTERM && preemption_signal(sandbox.as_ref()) == Some(signal) {
+            return;
+        }
         self.tasks.keys().for_each(|rank| self.send(*rank, Kind::Signal, signal.to_string().into_bytes()));
     }
 

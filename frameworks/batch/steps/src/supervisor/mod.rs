@@ -29,6 +29,7 @@ use crate::{
         messages::SignalScope,
     },
     release,
+    task_control::is_preempted,
 };
 use batch_api::slurm::{
     Release, SUPERVISOR_CONFIG, ScriptFailure, SupervisorConfig, TerminationReport, Variables, Warning,
@@ -212,6 +213,11 @@ impl Supervisor {
         timeout(SIGNAL_SPREAD, self.ending.cancelled()).await.is_ok()
     }
 
+    /// Whether the job's processes are in their grace period. A preemption may begin that with another signal than SIGTERM.
+    fn is_stopping(&self) -> bool {
+        self.ending.is_cancelled() || is_preempted(self.node_env.sandbox())
+    }
+
     /// Serves steps until the job ends. A job that is stopped ends by the signal, whichever of its agents reports first.
     async fn wait_for_end(&self, needs_holder: bool) -> ExitStatus {
         let abandoned = async {
@@ -237,7 +243,7 @@ impl Supervisor {
             _ => Release::Unanswered,
         };
         self.connections.close();
-        if !self.connections.is_empty() && self.is_ending().await {
+        if !self.connections.is_empty() && (self.is_stopping() || self.is_ending().await) {
             // Steps may use the grace period to write a checkpoint. The agent kills what is left after it.
             self.connections.wait().await;
         }

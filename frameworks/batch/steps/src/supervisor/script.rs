@@ -98,7 +98,7 @@ async fn finish(
     status: Result<ExitStatus, Error>,
 ) -> Result<ExitStatus, Error> {
     // The script's children may still use the grace period.
-    let copied = relay.finish(supervisor.ending.is_cancelled()).await;
+    let copied = relay.finish(supervisor.is_stopping()).await;
     if status.as_ref().is_ok_and(ExitStatus::success) {
         copied.map_err(Error::here("cannot write the job's output"))?;
     } else {

@@ -9,7 +9,6 @@ use crate::{
         tls,
         wire::{self, Kind, Request},
     },
-    task_control::is_preempted,
 };
 use batch_api::slurm::{Release, StepResult, Variables};
 use std::{
@@ -145,8 +144,7 @@ async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
         }
         Operation::Keep => supervisor.state().is_kept = true,
         Operation::Release => {
-            // A preemption may begin with another signal than SIGTERM.
-            let is_stopping = supervisor.ending.is_cancelled() || is_preempted(supervisor.node_env.sandbox());
+            let is_stopping = supervisor.is_stopping();
             let answer = if is_stopping { Release::Refused } else { Release::Confirmed };
             wire::write_json(&mut link, Kind::Answer, &answer).await?;
             if !is_stopping {

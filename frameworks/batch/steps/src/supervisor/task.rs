@@ -117,7 +117,7 @@ async fn relay_streams(
         pumps.join_all().await;
         if let Some(relay) = relay {
             // The task's children may still use the grace period of the job.
-            let waits = supervisor.ending.is_cancelled() || status.signal().is_some() && supervisor.is_ending().await;
+            let waits = supervisor.is_stopping() || status.signal().is_some() && supervisor.is_ending().await;
             if let Err(error) = relay.finish(waits).await {
                 let message = format!("slurmstepd: error: cannot write the task's output: {error}\n");
                 let _ = frames.send((Kind::Error, message.into_bytes())).await;

@@ -45,6 +45,39 @@ fn preempted_jobs_checkpoint_continue_and_finish() {
     assert_eq!(site.output(&format!("{WAITS}{line}")), "5\n5\n5\n123456789\t123456789\t123456789\n1\n");
 }
 
+/// Counts the signals that arrive during its checkpoint. A second attempt does nothing.
+const SLOW_CHECKPOINT: &str = r#"#!/bin/bash
+[ -e "$1.waits" ] && exit
+trap 'signals=$((signals + 1))' USR1 TERM
+echo yes >"$1.waits"
+until [ -n "$signals" ]; do sleep 0.1; done
+for _ in {1..10}; do sleep 0.1; done
+echo "$1 $signals" >"$1.checkpoint"
+"#;
+
+#[harness::test]
+fn every_way_to_start_a_program_gives_it_one_signal_and_the_grace_time() {
+    let site = Site::start();
+    std::fs::write(site.directory.path().join("save.sh"), SLOW_CHECKPOINT).unwrap();
+    std::fs::write(site.directory.path().join("policy.toml"), POLICY).unwrap();
+    let line = r#"proffer job policy apply policy.toml >/dev/null
+        for qos in plain warned; do
+            sbatch -Q -w machine-1 --qos $qos --wrap "exec bash save.sh $qos-exec"
+            sbatch -Q -w machine-1 --qos $qos --wrap "bash save.sh $qos-script; true"
+            sbatch -Q -w machine-1 --qos $qos --wrap "srun bash save.sh $qos-srun; true"
+            proffer job submit --nodelist machine-1 --qos $qos --chdir "$PWD" -- sh -c "bash save.sh $qos-shell; true" >/dev/null
+        done
+        for name in {plain,warned}-{exec,script,shell,srun}; do await $name.waits; done
+        srun -Q -w machine-1 -c 8 --qos urgent sh -c 'cat *.checkpoint'"#;
+    let mut expected = String::new();
+    for qos in ["plain", "warned"] {
+        for way in ["exec", "script", "shell", "srun"] {
+            expected += &format!("{qos}-{way} 1\n");
+        }
+    }
+    assert_eq!(site.output(&format!("{WAITS}{line}")), expected);
+}
+
 #[harness::test]
 fn running_jobs_are_suspended_and_get_more_time() {
     let site = Site::start();
