@@ -3,6 +3,7 @@
 use crate::{
     app::{KillSelection, Timestamp},
     instances::{Condition, Instance},
+    reservations::Reservations,
 };
 use proto_types::{TaskId, TaskState};
 use std::{
@@ -18,16 +19,19 @@ use std::{
 /// still missing is taken by state (unreachable, staging, starting, running) and by age as the app says. Equals are told
 /// apart by their ids, so the same instances give the same choice on every leader.
 ///
+/// An instance with volumes is as old as its volumes. Otherwise a restart would decide which data the app keeps.
+///
 /// Instances that do not count, because they ended or were replaced, are never chosen.
 pub fn select<'a>(
     instances: impl IntoIterator<Item = &'a Arc<Instance>>,
     count: usize,
     selection: KillSelection,
+    reservations: &Reservations,
     balanced: impl FnOnce(&[&Instance], usize) -> Vec<TaskId>,
 ) -> Vec<Arc<Instance>> {
     let active = instances.into_iter().filter(|instance| instance.condition.is_active());
     let (mut chosen, mut others): (Vec<&Arc<Instance>>, Vec<_>) = active.partition(|instance| instance.goal_stopped);
-    let order = |a: &&Arc<Instance>, b: &&Arc<Instance>| order(a, b, selection);
+    let order = |a: &&Arc<Instance>, b: &&Arc<Instance>| order(a, b, selection, reservations);
     chosen.sort_by(order);
     chosen.truncate(count);
     let missing = count - chosen.len();
@@ -44,7 +48,8 @@ pub fn select<'a>(
     chosen.into_iter().map(Arc::clone).collect()
 }
 
-fn order(a: &Instance, b: &Instance, selection: KillSelection) -> Ordering {
+fn order(a: &Instance, b: &Instance, selection: KillSelection, reservations: &Reservations) -> Ordering {
+    let age = |instance| age(instance, reservations);
     let by_age = match selection {
         KillSelection::YoungestFirst => age(b).cmp(&age(a)),
         KillSelection::OldestFirst => age(a).cmp(&age(b)),
@@ -52,9 +57,12 @@ fn order(a: &Instance, b: &Instance, selection: KillSelection) -> Ordering {
     weight(a.condition).cmp(&weight(b.condition)).then(by_age).then_with(|| a.id.cmp(&b.id))
 }
 
-/// Since when it is there.
-fn age(instance: &Instance) -> Timestamp {
-    instance.started_at.unwrap_or(instance.staged_at)
+/// When the instance's volumes were made, or else when it has started.
+fn age(instance: &Instance, reservations: &Reservations) -> Timestamp {
+    match instance.reservation.as_ref().and_then(|id| reservations.get(id)) {
+        Some(reservation) => reservation.made_at(),
+        None => instance.started_at.unwrap_or(instance.staged_at),
+    }
 }
 
 /// Who is missed least goes first.
@@ -87,6 +95,15 @@ mod tests {
 
     fn stopped(instance: &Arc<Instance>) -> Arc<Instance> {
         Arc::new(Instance { goal_stopped: true, ..Instance::clone(instance) })
+    }
+
+    fn select(
+        all: &[Arc<Instance>],
+        count: usize,
+        selection: KillSelection,
+        balanced: impl FnOnce(&[&Instance], usize) -> Vec<TaskId>,
+    ) -> Vec<Arc<Instance>> {
+        super::select(all, count, selection, &Reservations::default(), balanced)
     }
 
     fn names(chosen: &[Arc<Instance>]) -> Vec<&str> {

@@ -26,7 +26,7 @@ impl Reservations {
     fn unused(&self, app: &PathId) -> Vec<&Reservation> {
         let is_unused = |one: &&Reservation| matches!(one.status, Status::Spare | Status::Kept | Status::Found);
         let mut unused: Vec<&Reservation> = self.of_app(app).filter(is_unused).collect();
-        unused.sort_by_key(|one| (Reverse(one.used_until), !one.presence.is_reachable()));
+        unused.sort_by_key(|one| (Reverse(one.used_until), !one.presence.is_reachable(), one.made_at()));
         unused
     }
 

@@ -155,6 +155,11 @@ impl Reservation {
         self.placeholder.started_at.is_some()
     }
 
+    /// When it was first asked for. An app that needs fewer volumes keeps its oldest ones.
+    pub(crate) fn made_at(&self) -> Timestamp {
+        self.placeholder.staged_at
+    }
+
     /// The same from when the master has made it.
     pub(crate) fn made(&self, now: Timestamp) -> Self {
         if self.is_made() { self.clone() } else { self.with_placeholder(|one| one.started_at = Some(now)) }

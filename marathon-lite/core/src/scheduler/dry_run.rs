@@ -161,7 +161,8 @@ impl DryRun<'_> {
             None => spec.map_or(0, |spec| spec.instances().saturating_sub(self.view.runs_over(spec))),
         };
         if let Some(spec) = spec.filter(|_| count(staying.len()) > wanted) {
-            for instance in surplus(spec, active().filter(is_current), staying.len() - wanted as usize) {
+            let extra = staying.len() - wanted as usize;
+            for instance in surplus(spec, &self.view.reservations, active().filter(is_current), extra) {
                 staying.remove(&instance);
             }
         }

@@ -35,6 +35,7 @@ mod sharing;
 mod stability;
 mod unreachable;
 mod volume_notes;
+mod volume_scaling;
 mod volumes;
 mod warnings;
 mod ways_back;

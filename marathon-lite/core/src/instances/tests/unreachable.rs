@@ -66,8 +66,13 @@ fn whoever_comes_back_after_it_was_replaced_counts_again() {
     assert_eq!(table.counts(&web()).wanted(), 2);
     // The replacement does not run yet, so it is the one that is missed least.
     let surplus = |table: &Instances| {
-        let chosen =
-            crate::kill::select(table.of_app(&web()), 1, crate::app::KillSelection::YoungestFirst, |_, _| Vec::new());
+        let chosen = crate::kill::select(
+            table.of_app(&web()),
+            1,
+            crate::app::KillSelection::YoungestFirst,
+            &Default::default(),
+            |_, _| Vec::new(),
+        );
         chosen[0].id.clone()
     };
     assert_eq!(surplus(&table), id(2));

@@ -13,6 +13,9 @@ impl View {
         for before in self.root.changed_specs(&change.target).iter().filter(|before| before.run_once().is_some()) {
             notes.extend(self.stopped_run_note(before, change));
         }
+        for spec in change.target.changed_specs(&self.root) {
+            notes.extend(self.empty_volume_note(&spec));
+        }
         notes.truncate(Note::LISTED_MAX);
         notes
     }
@@ -47,6 +50,17 @@ impl View {
             );
             Note::new(id, text)
         })
+    }
+
+    /// Scaling a whole group also doubles its database, which few users intend.
+    fn empty_volume_note(&self, spec: &RunSpec) -> Option<Note> {
+        let id = spec.id();
+        let before = RunSpec::find(&self.root, id).filter(RunSpec::is_resident)?;
+        let owned = self.reservations.of_app(id).filter(|volume| volume.status.is_owned()).count();
+        let gets_second = owned == 1 && before.instances() <= 1 && spec.instances() > 1;
+        let text =
+            || format!("the additional instances of {id} start with empty volumes, because instances share no data");
+        gets_second.then(|| Note::new(id, text()))
     }
 
     fn stopped_run_note(&self, before: &RunSpec, change: &Change) -> Option<Note> {

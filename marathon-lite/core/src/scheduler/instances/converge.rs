@@ -9,6 +9,7 @@ use crate::{
     kill,
     launch::OldInstances,
     release::Releases,
+    reservations::Reservations,
     run_spec::RunSpec,
     scheduler::{Marathon, View, stored::Key},
 };
@@ -252,8 +253,8 @@ impl Marathon {
         let working = self.view.releases.get(spec.id()).and_then(Releases::working);
         let is_trusted = |instance: &&Arc<Instance>| Some(instance.config_version) == working && instance.serves();
         let (trusted, others): (Vec<_>, Vec<_>) = self.staying(spec.id()).partition(is_trusted);
-        let mut going = surplus(spec, others.iter().copied(), count.min(others.len()));
-        going.extend(surplus(spec, trusted.into_iter(), count - going.len()));
+        let mut going = surplus(spec, &self.reservations, others.iter().copied(), count.min(others.len()));
+        going.extend(surplus(spec, &self.reservations, trusted.into_iter(), count - going.len()));
         going
     }
 
@@ -282,12 +283,13 @@ impl View {
 /// The instances that go first if `count` of them have to. Those that do not serve go before all others.
 pub(crate) fn surplus<'a>(
     spec: &RunSpec,
+    reservations: &Reservations,
     staying: impl Iterator<Item = &'a Arc<Instance>>,
     count: usize,
 ) -> Vec<TaskId> {
     let balanced = |others: &[&Instance], missing| constraints::surplus(spec.constraints(), others, missing);
     let (serving, others): (Vec<_>, Vec<_>) = staying.partition(|instance| instance.serves());
-    let mut going = kill::select(others, count, spec.kill_selection(), balanced);
-    going.extend(kill::select(serving, count - going.len(), spec.kill_selection(), balanced));
+    let mut going = kill::select(others, count, spec.kill_selection(), reservations, balanced);
+    going.extend(kill::select(serving, count - going.len(), spec.kill_selection(), reservations, balanced));
     going.iter().map(|instance| instance.id.clone()).collect()
 }

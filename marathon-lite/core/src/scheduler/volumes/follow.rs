@@ -8,7 +8,7 @@ use crate::{
     run_spec::RunSpec,
     scheduler::Marathon,
 };
-use std::time::Duration;
+use std::{cmp::Reverse, time::Duration};
 
 impl Marathon {
     /// Prepares the stored reservations for a new leader.
@@ -75,7 +75,7 @@ impl Marathon {
         let surplus = all.having(id, Status::Attached).count().saturating_sub(wanted.unwrap_or(0));
         let mut vacant: Vec<_> =
             all.having(id, Status::Attached).filter(|one| !self.instances.occupy(&one.id)).collect();
-        vacant.sort_by_key(|one| (one.is_made(), one.presence.is_reachable()));
+        vacant.sort_by_key(|one| (one.is_made(), one.presence.is_reachable(), Reverse(one.made_at())));
         let used_until = RunSpec::find(&self.view.root, id).map_or(self.view.root.version(), |spec| spec.version());
         for one in vacant.into_iter().take(surplus) {
             self.change_reservation(Reservation { used_until, ..one.with_status(unused, now) });
