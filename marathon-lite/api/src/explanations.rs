@@ -59,6 +59,9 @@ pub struct Explanation {
     /// Whether the app only lacks instances that autoscaling has added above its minimum.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub is_scaling_up: bool,
+    /// Whether it is a run-once app that others depend on, and whose runs have not all ended. Commands wait for that.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub is_migrating: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub release_state: Option<String>,
     /// The digests of each version's images, if the request has `images=true`.

@@ -51,6 +51,7 @@ pub(crate) async fn answer(dry_runs: &DryRunContext, term: &Term, call: &Call) -
         deployments: explanation.deployments,
         scaling: explanation.scaling,
         is_scaling_up: explanation.is_scaling_up,
+        is_migrating: explanation.is_migrating,
         release_state: view.releases_of(&spec).map(|releases| releases.state_name().to_owned()),
         images: call.query.flag("images", false).then(|| images(&view, &id)),
     })

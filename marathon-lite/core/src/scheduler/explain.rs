@@ -27,6 +27,8 @@ pub struct Explanation {
     pub scaling: Vec<String>,
     /// Whether it only lacks instances that autoscaling has added above its minimum.
     pub is_scaling_up: bool,
+    /// Whether it is a run-once app that others depend on, and whose runs have not all ended.
+    pub is_migrating: bool,
     /// Of an app that runs to its end: how many runs succeeded, and how many failed for the last time.
     pub runs: Option<(u32, u32)>,
     /// How often its instances had to be started again; none: never since its configuration changed.
@@ -122,6 +124,7 @@ impl View {
             deployments: self.explain_deployment(id),
             scaling: self.explain_scaling(id, now),
             is_scaling_up: !is_loop && !is_delayed && self.lacks_only_autoscaled_instances(id, &all, serving),
+            is_migrating: self.is_migrating(&spec),
             runs,
             restarts,
         })

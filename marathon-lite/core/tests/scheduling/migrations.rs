@@ -4,7 +4,8 @@ use crate::world::{World, path};
 use marathon_lite_core::{
     app::Timestamp,
     deployment::DeploymentId,
-    scheduler::{Answer, Command, Edit, Force},
+    scheduler::{Answer, Command, Edit, Force, SecretChange},
+    secrets::{Content, Kind, Name},
 };
 use proto_types::TaskState;
 use serde_json::{Value, json};
@@ -257,4 +258,66 @@ fn a_renamed_app_without_additional_instances_stops_between_the_migration_and_it
             assert!(why[0].contains("has failed at /shop/new") && why[1].contains("removes it after"), "{why:?}");
         }
     }
+}
+
+#[test]
+fn a_run_counts_as_a_migration_until_its_end_if_another_app_depends_on_it() {
+    let is_migrating = |world: &World| {
+        world.view().explain(&path("/shop/migrate"), Timestamp::from_millis(world.now.wall.0)).unwrap().is_migrating
+    };
+    for (mut world, has_dependent) in [(released(), true), (world(), false)] {
+        world.deploy(Edit::Apply(json!({"apps": [migration(2)]})));
+        world.pass(20);
+        assert_eq!((world.deployments(), is_migrating(&world)), (0, has_dependent));
+        end(&mut world, TaskState::Failed);
+        assert!(!is_migrating(&world));
+    }
+}
+
+fn change_value(world: &mut World, kind: Kind, change: SecretChange) {
+    let name = Name::new(kind, "/shop/value").unwrap();
+    world.command(Command::Secret { name, change, force: Force::IfFailing }).unwrap();
+}
+
+fn set_value(world: &mut World, kind: Kind, value: &str) {
+    change_value(world, kind, SecretChange::Set(Content(value.as_bytes().into())));
+}
+
+/// The migration's program is a configuration file, and both apps have the password. The file's second value is running.
+fn with_second_file() -> World {
+    let mut world = world();
+    set_value(&mut world, Kind::Secret, "first");
+    set_value(&mut world, Kind::Config, "first");
+    let mut apps = [migration(1), web(1)];
+    for app in &mut apps {
+        app["secrets"] = json!({"password": {"source": "secret:/shop/value"}});
+        app["env"] = json!({"PASSWORD": {"secret": "password"}});
+    }
+    apps[0]["secrets"]["code"] = json!({"source": "config:/shop/value"});
+    apps[0]["env"]["CODE"] = json!({"secret": "code"});
+    world.deploy(Edit::Apply(json!({"apps": apps})));
+    end(&mut world, TaskState::Finished);
+    world.pass(20);
+    set_value(&mut world, Kind::Config, "second");
+    world
+}
+
+#[test]
+fn a_password_reaches_its_app_and_does_not_repeat_a_migration_whose_file_has_failed() {
+    let mut world = with_second_file();
+    end(&mut world, TaskState::Failed);
+    set_value(&mut world, Kind::Secret, "second");
+    world.pass(30);
+    assert_eq!(launched(&world), ["migrate1", "migrate1", "web1", "web1"]);
+    let passwords: Vec<&str> = world.cluster.alive().map(|(_, task)| task.environment["PASSWORD"].as_str()).collect();
+    assert_eq!(passwords, ["second"]);
+}
+
+#[test]
+fn the_rollback_of_its_file_does_not_run_a_migration() {
+    let mut world = with_second_file();
+    end(&mut world, TaskState::Finished);
+    change_value(&mut world, Kind::Config, SecretChange::RollBack(None));
+    world.pass(30);
+    assert_eq!((launched(&world), world.deployments()), (vec!["migrate1", "migrate1", "web1"], 0));
 }

@@ -7,7 +7,7 @@ use marathon_lite_api::{
     explanations::{Explanation, ExplanationList},
 };
 use serde::de::DeserializeOwned;
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, sleep, timeout};
 
 /// Creating and scaling do not wait for the minimum healthy time. Most instances that fail do so within this shorter one.
@@ -57,13 +57,16 @@ pub(super) async fn print_warnings(marathon: &Marathon, apps: &[String]) {
 }
 
 /// An error if any of these apps and pods does not run.
-pub(super) async fn check(marathon: &Marathon, apps: &[String]) -> Result<()> {
-    let start = Instant::now();
+///
+/// It waits for the end of a migration until `deadline`, because a deployment only does so for another app's release.
+pub(super) async fn check(marathon: &Marathon, apps: &[String], deadline: Option<Instant>) -> Result<()> {
+    let mut start = Instant::now();
+    let mut shown = BTreeMap::new();
     let mut open = apps.iter().map(|app| (app, false)).collect::<Vec<_>>();
     while !open.is_empty() {
         sleep(RECHECK_DELAY).await;
         for (app, was_well) in std::mem::take(&mut open) {
-            let Explanation { brief, summary, reasons, is_scaling_up, .. } =
+            let Explanation { brief, summary, reasons, is_scaling_up, is_migrating, .. } =
                 get(marathon, &format!("explain/{app}")).await?;
             // Instances that autoscaling adds are no part of the user's change, and may wait for room for a long time.
             let is_well = reasons.is_empty() || is_scaling_up;
@@ -71,6 +74,17 @@ pub(super) async fn check(marathon: &Marathon, apps: &[String]) -> Result<()> {
                 bail!("{app} does not run as it is defined: {summary}");
             }
             let has_failed = brief.is_crash_loop() || brief.runs.is_some_and(|runs| runs.failed > 0);
+            if is_migrating && !has_failed {
+                if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+                    bail!("timed out while waiting for the migration {app}, which continues: {summary}");
+                }
+                if shown.insert(app, is_well) != Some(is_well) {
+                    eprintln!("waiting for the end of the migration {app}: {summary}");
+                }
+                start = Instant::now();
+                open.push((app, false));
+                continue;
+            }
             if !is_well && (has_failed || start.elapsed() >= TIMEOUT) {
                 let has_run = has_failed || was_well || brief.restarts.is_some();
                 let fault = if has_run { "did not keep running" } else { "does not run yet" };

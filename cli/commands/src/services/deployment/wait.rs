@@ -141,7 +141,7 @@ pub(crate) async fn wait(
             follow_within(marathon, &id, limits, start).await?;
         }
         followed = None;
-        running::check(marathon, running).await
+        running::check(marathon, running, limits.timeout.and_then(|limit| start.checked_add(limit))).await
     };
     let waiting = async {
         let waited = waiting.await;

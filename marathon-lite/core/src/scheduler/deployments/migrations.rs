@@ -9,7 +9,8 @@ use crate::{
     json::Refusal,
     release::{Cause, Migrations, Releases},
     run_spec::RunSpec,
-    scheduler::{Marathon, Refused, stored::Changes},
+    scheduler::{Marathon, Refused, View, stored::Changes},
+    secrets::{Kind, Use},
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,6 +82,31 @@ impl Marathon {
             }
         }
         Ok(())
+    }
+}
+
+impl View {
+    /// Whether this is a run-once app that others depend on, and whose runs have not all ended.
+    pub(crate) fn is_migrating(&self, spec: &RunSpec) -> bool {
+        spec.run_once().is_some() && self.runs_over(spec) < spec.instances() && self.has_dependants(spec.id())
+    }
+
+    /// Whether this is a migration with an earlier value of a configuration file than at its last success.
+    pub(crate) fn has_earlier_file(&self, spec: &RunSpec) -> bool {
+        let working = self.releases.get(spec.id()).and_then(Releases::working);
+        let Some(last) = working.and_then(|working| self.release(spec.id(), working)) else { return false };
+        let before = Use::all_of(&last);
+        let is_earlier =
+            |used: &Use| before.iter().any(|other| other.name == used.name && other.version > used.version);
+        let uses = Use::all_of(spec);
+        uses.iter().filter(|used| used.name.kind == Kind::Config).any(is_earlier) && self.has_dependants(spec.id())
+    }
+
+    fn has_dependants(&self, id: &PathId) -> bool {
+        let names: BTreeSet<PathId> = id.ancestors().chain([id.clone()]).collect();
+        let of_apps = self.root.apps().flat_map(|app| &app.dependencies);
+        let of_groups = self.root.groups().flat_map(|group| &group.dependencies);
+        of_apps.chain(of_groups).any(|dependency| names.contains(dependency))
     }
 }
 

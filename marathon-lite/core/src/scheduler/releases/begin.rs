@@ -48,7 +48,9 @@ impl Marathon {
             Purpose::Secret if change.held_runs.contains(spec.id()) => {
                 Start::WithoutRun("it had not succeeded, and a new value of a secret does not run it again")
             }
-            Purpose::Secret if self.is_restored_run(spec.id()) => Start::AsSucceeded,
+            Purpose::Secret if self.is_restored_run(spec.id()) || self.view.has_earlier_file(spec) => {
+                Start::AsSucceeded
+            }
             Purpose::Secret | Purpose::Definition => Start::AfterMigrations,
         };
         // A definition that has worked needs no newer migration. It only waits if its own one runs again.
@@ -58,7 +60,7 @@ impl Marathon {
         let may_skip_wait = change.purpose != Purpose::Definition && !released.iter().any(repeats);
         let start_of = |spec: &RunSpec| match spec.run_once() {
             Some(_) => start_of_run(spec),
-            None if may_skip_wait && self.view.has_worked(spec) => Start::AtOnce,
+            None if may_skip_wait && self.view.needs_no_migration(spec) => Start::AtOnce,
             None => Start::AfterMigrations,
         };
         released.iter().map(start_of).collect()

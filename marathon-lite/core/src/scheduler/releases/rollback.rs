@@ -13,7 +13,7 @@ use crate::{
         requests::edit::{Edited, Editor},
     },
     scope::is_within,
-    secrets::Source,
+    secrets::{Kind, Source, Use},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -68,6 +68,15 @@ impl View {
     /// Whether a release that has succeeded runs the same as this version, apart from the values of secrets.
     pub(crate) fn has_worked(&self, spec: &RunSpec) -> bool {
         self.history_of(spec.id()).any(|earlier| earlier.differs_only_in_secrets(spec))
+    }
+
+    /// Whether this version has worked, and has no configuration file that is later than all that have worked. Such a file
+    /// may be a program, which may need a newer schema. A new password never does.
+    pub(crate) fn needs_no_migration(&self, spec: &RunSpec) -> bool {
+        let worked: Vec<Use> = self.history_of(spec.id()).flat_map(|earlier| Use::all_of(&earlier)).collect();
+        let is_proven =
+            |used: &Use| worked.iter().any(|other| other.name == used.name && other.version >= used.version);
+        self.has_worked(spec) && Use::all_of(spec).iter().filter(|used| used.name.kind == Kind::Config).all(is_proven)
     }
 
     /// An earlier version with the number of instances and the secrets of today.

@@ -38,7 +38,7 @@ impl View {
         let failure = self.releases.get(spec.id()).and_then(Releases::failure);
         failure.is_some_and(|failure| failure.cause == Cause::MigrationUndone)
             && RunSpec::find(&self.root, spec.id()).is_some_and(|current| current.differs_only_in_secrets(spec))
-            && !self.has_worked(spec)
+            && !self.needs_no_migration(spec)
     }
 
     /// The working release, while it replaces instances instead of this current one.

@@ -11,7 +11,7 @@ use crate::{
         deployments::change::{Change, Purpose},
         instances::images::Cause,
     },
-    secrets::{self, Name, Use},
+    secrets::{self, Kind, Name, Source, Use},
 };
 use access::Identity;
 use std::collections::BTreeMap;
@@ -34,7 +34,15 @@ impl Marathon {
             if !self.has_given_up(&spec, &mut failing) {
                 continue;
             }
-            if working.differs_only_in_secrets(&spec) || self.view.has_newer_data(&working) {
+            // A file may be the program that has failed, and a new password does not correct that.
+            let has_new_file = name.kind == Kind::Secret && !self.view.needs_no_migration(&spec);
+            let is_same = working.differs_only_in_secrets(&spec) && !(has_new_file && spec.run_once().is_some());
+            if name.kind == Kind::Secret && self.view.has_file_behind_migration(&spec, &working) {
+                change.notes.push(left_out_note(&spec, name));
+                let restored = self.view.restored(&working, &self.view.with_kept_count(&spec));
+                change.target.put_spec(with_files_of(&working, &restored), version);
+                instead.push(working);
+            } else if is_same || self.view.has_newer_data(&working) {
                 change.retried.extend(version_in(&spec, name).map(|_| spec.id().clone()));
             } else if spec.run_once().is_some() {
                 // Its working definition is an older migration, and the apps that wait for it would start after that.
@@ -124,9 +132,25 @@ impl View {
         working.filter(|working| version_in(working, name).is_some_and(|version| version != to || is_moved))
     }
 
+    /// Whether a release has not started, and the working release would need a migration with today's configuration files.
+    fn has_file_behind_migration(&self, spec: &RunSpec, working: &RunSpec) -> bool {
+        spec.run_once().is_none() && !self.may_start(spec) && !self.needs_no_migration(&self.restored(working, spec))
+    }
+
     fn has_newer_data(&self, working: &RunSpec) -> bool {
         self.newest_on_volumes(working.id()) > Some(working.config_version())
     }
+}
+
+/// `restored` with the values of configuration files that the working release has.
+fn with_files_of(working: &RunSpec, restored: &RunSpec) -> RunSpec {
+    let mut sources = restored.secrets().clone();
+    for (key, text) in working.secrets() {
+        if Source::valid(text).is_some_and(|source| source.name.kind == Kind::Config) {
+            sources.insert(key.clone(), text.clone());
+        }
+    }
+    restored.with_secrets(sources)
 }
 
 fn version_in(spec: &RunSpec, name: &Name) -> Option<u32> {

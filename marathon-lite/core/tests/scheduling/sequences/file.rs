@@ -9,6 +9,8 @@ pub(super) const GROUP: &str = "/shop";
 pub(super) const DATABASE: &str = "/shop/db";
 pub(super) const MIGRATION: &str = "/shop/migrate";
 pub(super) const PASSWORD: &str = "/shop/password";
+/// A configuration file with code of the web app.
+pub(super) const CODE: &str = "/shop/code";
 pub(super) const HOST_NAME: &str = "shop.test";
 
 /// How the web app is defined.
@@ -112,6 +114,7 @@ impl File {
     fn web_app(&self) -> Value {
         let mut app = service(self.web_id().as_str(), self.web);
         add_password(&mut app, "env");
+        add_code(&mut app, "env");
         app["labels"] = json!({"HAPROXY_0_VHOST": HOST_NAME});
         app["instances"] = self.instances.into();
         match self.variant {
@@ -141,6 +144,7 @@ impl File {
             pod["scaling"] = json!({"kind": "fixed", "instances": instances});
         }
         add_password(&mut pod, "environment");
+        add_code(&mut pod, "environment");
         pod
     }
 }
@@ -162,4 +166,9 @@ fn service(id: &str, program: Program) -> Value {
 fn add_password(definition: &mut Value, variables: &str) {
     definition["secrets"] = json!({"password": {"source": format!("secret:{PASSWORD}")}});
     definition[variables] = json!({"PASSWORD": {"secret": "password"}});
+}
+
+fn add_code(definition: &mut Value, variables: &str) {
+    definition["secrets"]["code"] = json!({"source": format!("config:{CODE}")});
+    definition[variables]["CODE"] = json!({"secret": "code"});
 }

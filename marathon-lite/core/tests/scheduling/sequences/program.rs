@@ -39,12 +39,13 @@ pub(super) struct Program {
     pub(super) quality: Quality,
 }
 
-/// The program of an app, with the value of its secret.
+/// The program of an app, with the values of its secret and its configuration file.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Release {
     pub(super) app: PathId,
     pub(super) program: Program,
     pub(super) password: String,
+    pub(super) code: String,
 }
 
 impl Part {
@@ -94,14 +95,15 @@ impl fmt::Display for Program {
 
 impl fmt::Debug for Release {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.program, self.password)
+        write!(f, "{} {} {}", self.program, self.password, self.code)
     }
 }
 
 impl Release {
     pub(super) fn of(id: &TaskId, task: &Task) -> Self {
         let password = task.environment.get("PASSWORD").cloned().unwrap_or_default();
-        Self { app: app_of(id).unwrap(), program: Program::parse(&task.command), password }
+        let code = task.environment.get("CODE").cloned().unwrap_or_default();
+        Self { app: app_of(id).unwrap(), program: Program::parse(&task.command), password, code }
     }
 
     /// How it behaves with its password.

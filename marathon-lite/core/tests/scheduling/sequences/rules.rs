@@ -48,6 +48,7 @@ pub(super) enum Wish {
     Scale(u32),
     SetSecret,
     RollBackSecret,
+    SetCode(String),
     /// The rollback of a deployment or group.
     RollBack,
     /// An earlier version of one app, or of all, whatever their volumes have seen.
@@ -72,6 +73,8 @@ pub(super) struct Rules {
     pub(super) violations: BTreeMap<Rule, String>,
     /// The migration that each version of the web app needs.
     needs: BTreeMap<u32, u32>,
+    /// The migration that each value of the configuration file needs.
+    code_needs: BTreeMap<String, u32>,
     /// The versions of the migration that may start.
     asked_migrations: BTreeSet<u32>,
     /// The programs that marathon-lite has given up, and that the user has not asked for since.
@@ -99,6 +102,7 @@ impl Rules {
             evidence: Evidence::default(),
             violations: BTreeMap::new(),
             needs: BTreeMap::new(),
+            code_needs: BTreeMap::new(),
             asked_migrations: BTreeSet::new(),
             given_up: BTreeSet::new(),
             on_volume: None,
@@ -129,6 +133,10 @@ impl Rules {
                 self.note_new_run(&wish, after);
                 self.succeeded.remove(&Part::Web);
             }
+            Wish::SetCode(code) => {
+                self.code_needs
+                    .extend(defined(after, Part::Migration).pop().map(|migration| (code, migration.version)));
+            }
             Wish::Restart(part) => self.note_restart(part, after),
             Wish::RollBack => self.note_rollback(None, !self.has_database_succeeded(), after),
             Wish::GoBack(part) => self.note_rollback(part, true, after),
@@ -153,6 +161,7 @@ impl Rules {
         let mut notes = after.deployments.values().flat_map(|deployment| deployment.notes.iter());
         if notes.any(|note| note.text.contains("without the migration")) {
             self.needs.extend(defined(after, part).iter().map(|program| (program.version, 0)));
+            self.code_needs.clear();
         }
     }
 
@@ -234,7 +243,7 @@ impl Rules {
             Part::Migration if !self.asked_migrations.contains(&program.version) => {
                 self.violate(Rule::NoMigrationRunsUnasked, format!("{program} starts"));
             }
-            Part::Web => self.check_web_start(program, is_database_away),
+            Part::Web => self.check_web_start(release, is_database_away),
             _ => {}
         }
     }
@@ -249,10 +258,11 @@ impl Rules {
         self.on_volume = Some(program);
     }
 
-    fn check_web_start(&mut self, program: Program, is_database_away: bool) {
-        let needed = self.needs[&program.version];
+    fn check_web_start(&mut self, release: &Release, is_database_away: bool) {
+        let program = release.program;
+        let needed = self.needs[&program.version].max(self.code_needs.get(&release.code).copied().unwrap_or(0));
         if self.evidence.migrated.iter().all(|migration| migration.version < needed) {
-            self.violate(Rule::NoMigrationIsSkipped, format!("{program} starts without migration {needed}"));
+            self.violate(Rule::NoMigrationIsSkipped, format!("{release:?} starts without migration {needed}"));
         }
         let Some([.., predecessor, working]) = self.succeeded.get(&Part::Web).map(Vec::as_slice) else { return };
         if predecessor.release.app != working.release.app {

@@ -48,7 +48,7 @@ impl Shop {
             numbers: 0,
             database_is_away_until: Timestamp::default(),
         };
-        assert!(shop.set_secret("right") && shop.apply());
+        assert!(shop.set_secret("right") && shop.set_code() && shop.apply());
         shop.first_version = shop.world.view().root.version();
         shop.wait(40);
         assert_eq!(shop.world.deployments(), 0);

@@ -1,7 +1,7 @@
 //! The commands of a user, and the events that happen to the shop.
 
 use super::{
-    file::{DATABASE, GROUP, MIGRATION, PASSWORD, Variant},
+    file::{CODE, DATABASE, GROUP, MIGRATION, PASSWORD, Variant},
     program::{Part, Program, Quality, WRONG_PASSWORD},
     rules::Wish,
     shop::Shop,
@@ -33,6 +33,8 @@ pub(super) enum Step {
     SetSecret,
     SetWrongSecret,
     RollBackSecret,
+    /// New code of the web app in a configuration file. It needs the migration that is defined now.
+    SetCode,
     RollBackApp(Part),
     RollBackDeployment,
     RollBackGroup,
@@ -50,7 +52,7 @@ pub(super) enum Step {
     WaitLong,
 }
 
-pub(super) const STEPS: [Step; 43] = [
+pub(super) const STEPS: [Step; 44] = [
     Step::ReleaseDatabase(Quality::Good),
     Step::ReleaseDatabase(Quality::Crashing),
     Step::ReleaseDatabase(Quality::Hanging),
@@ -80,6 +82,7 @@ pub(super) const STEPS: [Step; 43] = [
     Step::SetSecret,
     Step::SetWrongSecret,
     Step::RollBackSecret,
+    Step::SetCode,
     Step::RollBackApp(Part::Database),
     Step::RollBackApp(Part::Web),
     Step::RollBackDeployment,
@@ -126,6 +129,7 @@ impl Shop {
             Step::SetSecret => self.set_secret("right"),
             Step::SetWrongSecret => self.set_secret(WRONG_PASSWORD),
             Step::RollBackSecret => self.change_secret(&SecretChange::RollBack(None), Wish::RollBackSecret),
+            Step::SetCode => self.set_code(),
             Step::RollBackApp(part) => {
                 self.edit(Edit::RollBack { id: self.id_of(part), version: None }, Wish::GoBack(Some(part)))
             }
@@ -199,6 +203,13 @@ impl Shop {
     pub(super) fn set_secret(&mut self, word: &str) -> bool {
         let value = format!("{word}{}", self.next_number());
         self.change_secret(&SecretChange::Set(Content(value.as_bytes().into())), Wish::SetSecret)
+    }
+
+    pub(super) fn set_code(&mut self) -> bool {
+        let name = Name::new(Kind::Config, CODE).unwrap();
+        let code = format!("code{}", self.next_number());
+        let change = SecretChange::Set(Content(code.as_bytes().into()));
+        self.send(|force| Command::Secret { name: name.clone(), change: change.clone(), force }, Wish::SetCode(code))
     }
 
     pub(super) fn promote(&mut self) -> bool {

@@ -28,6 +28,11 @@ tar -cf programs.tar migrate serve database orders -C /opt/python/lib/python3*/s
 example reference/services/releases.md /shop/migrate, | sed "s|}\$|, fetch: $fetch}|" >shop.yaml
 proffer apply -f shop.yaml
 eventually "grep -oE 'migrated|serving' requests | is 'migrated serving'"
+# No release waits for this migration, so only the command can report its failure.
+sed 's|\./migrate|"sleep 3; exit 1"|' shop.yaml >failing.yaml
+if proffer apply -f failing.yaml &>said; then false; fi
+grep 'failed permanently' said
+proffer apply -f shop.yaml
 
 example reference/services/pods.md /shop/pair >pair.yaml
 proffer apply -f pair.yaml
