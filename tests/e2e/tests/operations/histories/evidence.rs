@@ -14,7 +14,8 @@ impl History {
         check_rows(&fs::read_to_string(self.evidence.join("rows"))?)?;
         let listed = self.repeat(async || self.json("job list --all").await).await?;
         let work = fs::read_to_string(self.evidence.join("work.log"))?;
-        for job in std::mem::take(&mut self.model.borrow_mut().jobs) {
+        let jobs = std::mem::take(&mut self.model.borrow_mut().jobs);
+        for job in jobs {
             let context = || format!("{job:?}");
             if let Some(found) = find_job(&job, &listed, round).with_context(context)? {
                 check_job(&job, found, &work, round).with_context(context)?;
