@@ -37,12 +37,13 @@ impl Marathon {
             // A file may be the program that has failed, and a new password does not correct that.
             let has_new_file = name.kind == Kind::Secret && !self.view.needs_no_migration(&spec);
             let is_same = working.differs_only_in_secrets(&spec) && !(has_new_file && spec.run_once().is_some());
-            if name.kind == Kind::Secret && self.view.has_file_behind_migration(&spec, &working) {
+            let has_newer_data = self.view.has_newer_data(&working);
+            if name.kind == Kind::Secret && !has_newer_data && self.view.has_file_behind_migration(&spec, &working) {
                 change.notes.push(left_out_note(&spec, name));
                 let restored = self.view.restored(&working, &self.view.with_kept_count(&spec));
                 change.target.put_spec(with_files_of(&working, &restored), version);
                 instead.push(working);
-            } else if is_same || self.view.has_newer_data(&working) {
+            } else if is_same || has_newer_data {
                 change.retried.extend(version_in(&spec, name).map(|_| spec.id().clone()));
             } else if spec.run_once().is_some() {
                 // Its working definition is an older migration, and the apps that wait for it would start after that.
