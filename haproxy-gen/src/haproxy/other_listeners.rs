@@ -9,7 +9,7 @@ use nix::{
 use proffer_os::listeners::{self, Listener};
 use std::{collections::BTreeSet, fs, os::unix::fs::MetadataExt, path::Path};
 
-/// The HAProxy of an earlier run whose directory was erased. Nobody can update it any more.
+/// The HAProxy of an earlier run whose directory was erased, or replaced by a copy. Nobody can update it any more.
 #[derive(Debug, Default)]
 pub(crate) struct Abandoned(Vec<Pid>);
 
@@ -26,7 +26,7 @@ impl Abandoned {
         // One may have ended since it was found, and another process may have its id.
         let pids: Vec<Pid> = self.0.drain(..).filter(|pid| runs_with(*pid, config)).collect();
         for pid in &pids {
-            tracing::warn!(%pid, "stopping the HAProxy of an earlier run, whose files were erased");
+            tracing::warn!(%pid, "stopping the HAProxy of an earlier run, whose sockets are lost");
             let _ = kill(*pid, Signal::SIGUSR1);
         }
         !pids.is_empty()

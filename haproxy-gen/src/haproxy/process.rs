@@ -60,13 +60,16 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// One that runs already is taken over.
+    /// Takes over a HAProxy that already runs. One whose socket is lost can never be updated, so it is replaced.
     pub(crate) async fn find(program: Program, files: Files, master: Master) -> Self {
         let answering = master.processes().await.ok().and_then(|processes| processes.master);
         let answering = answering.and_then(|found| i32::try_from(found.pid).ok()).map(Pid::from_raw);
         let mut process = Self { program, files, master, running: None, abandoned: Abandoned::default() };
-        // One that has just been started does not answer yet.
-        if let Some(pid) = answering.or_else(|| noted(&process.files)) {
+        let found = match (answering, noted(&process.files)) {
+            (None, Some(pid)) => process.master.listens_soon().await.then_some(pid),
+            _ => answering,
+        };
+        if let Some(pid) = found {
             tracing::info!(%pid, "taking over a running HAProxy");
             process.running = Some(Running::Found(pid));
             process.note(pid);

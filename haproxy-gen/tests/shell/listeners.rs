@@ -9,7 +9,10 @@ use harness::{
 };
 use nix::sched::{CloneFlags, unshare};
 use serde_json::json;
-use std::{path::PathBuf, process::Command};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
 use tokio::{net::UdpSocket, time::timeout};
 
 #[harness::test]
@@ -27,7 +30,14 @@ fn another_program_on_ipv6_leaves_a_service_its_port_on_ipv4() {
 #[harness::test]
 fn a_haproxy_whose_directory_was_erased_is_stopped() {
     harness::require!(NetworkNamespaces, Program("ip"));
-    isolated_runtime().block_on(Box::pin(with_all_versions(the_abandoned_haproxy_stops)));
+    isolated_runtime().block_on(Box::pin(with_all_versions(|haproxy| the_abandoned_haproxy_stops(haproxy, erase))));
+}
+
+#[harness::test]
+fn a_haproxy_whose_directory_was_moved_to_another_disk_is_replaced() {
+    harness::require!(NetworkNamespaces, Program("ip"));
+    isolated_runtime()
+        .block_on(Box::pin(with_all_versions(|haproxy| the_abandoned_haproxy_stops(haproxy, replace_by_copy))));
 }
 
 #[harness::test]
@@ -36,7 +46,19 @@ fn another_listener_is_a_problem_while_it_shares_a_port() {
     isolated_runtime().block_on(Box::pin(with_all_versions(a_shared_port_is_reported)));
 }
 
-async fn the_abandoned_haproxy_stops(haproxy: PathBuf) {
+fn erase(directory: &Path) {
+    std::fs::remove_dir_all(directory).unwrap();
+}
+
+/// The copy has the process id, and sockets at which nothing listens.
+fn replace_by_copy(directory: &Path) {
+    let copy = directory.with_extension("copy");
+    assert!(Command::new("cp").arg("-a").arg(directory).arg(&copy).status().unwrap().success());
+    erase(directory);
+    std::fs::rename(copy, directory).unwrap();
+}
+
+async fn the_abandoned_haproxy_stops(haproxy: PathBuf, lose_sockets: fn(&Path)) {
     let files = harness::directory("files").unwrap();
     let directory = files.path().join("haproxy");
     let http = own_port().unwrap();
@@ -45,7 +67,7 @@ async fn the_abandoned_haproxy_stops(haproxy: PathBuf) {
     let first = Balancer::start_leaving_haproxy(&haproxy, &directory, &api.address, http).await;
     first.serves("web.org", "old").await;
     first.stop().await;
-    std::fs::remove_dir_all(&directory).unwrap();
+    lose_sockets(&directory);
 
     api.has(&[app("web", &[server("new").await], json!({}))]);
     let second = Balancer::start_at(&haproxy, &directory, &api.address, http, &[]).await;
