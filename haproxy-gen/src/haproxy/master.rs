@@ -13,9 +13,6 @@ use tokio::time::{Instant, sleep};
 
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// A master that takes longer to open its socket is replaced. It keeps serving until its successor does.
-const LISTEN_TIMEOUT: Duration = Duration::from_secs(3);
-
 /// How long a worker from before a reload may take to say what it has. What else there is to do waits for it.
 const SESSIONS_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -114,18 +111,6 @@ impl Master {
             }
         }
         Err(Error::Slow)
-    }
-
-    /// Whether anything listens at the socket. A master that starts or reloads opens it after it has read its file.
-    pub(crate) async fn listens_soon(&self) -> bool {
-        let begun = Instant::now();
-        while begun.elapsed() < LISTEN_TIMEOUT {
-            if !matches!(self.processes().await, Err(Error::Socket(socket::Error::NotListening(_)))) {
-                return true;
-            }
-            sleep(PAUSE).await;
-        }
-        false
     }
 
     /// Waits for the first worker of a master that was just started.

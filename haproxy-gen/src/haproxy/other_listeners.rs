@@ -26,7 +26,7 @@ impl Abandoned {
         // One may have ended since it was found, and another process may have its id.
         let pids: Vec<Pid> = self.0.drain(..).filter(|pid| runs_with(*pid, config)).collect();
         for pid in &pids {
-            tracing::warn!(%pid, "stopping the HAProxy of an earlier run, whose sockets are lost");
+            tracing::warn!(%pid, "stopping the HAProxy of an earlier run, whose directory is gone");
             let _ = kill(*pid, Signal::SIGUSR1);
         }
         !pids.is_empty()

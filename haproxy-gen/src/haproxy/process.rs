@@ -11,6 +11,7 @@ use proffer_os::signals::UsualSignals;
 use std::{
     fs::{File, OpenOptions},
     io::{self, Read, Seek, SeekFrom},
+    os::unix::fs::MetadataExt,
     path::PathBuf,
     process::{ExitStatus, Stdio},
     time::Duration,
@@ -60,16 +61,14 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Takes over a HAProxy that already runs. One whose socket is lost can never be updated, so it is replaced.
+    /// Takes over a HAProxy that already runs. One that has lost its directory cannot be updated, so it is replaced.
     pub(crate) async fn find(program: Program, files: Files, master: Master) -> Self {
         let answering = master.processes().await.ok().and_then(|processes| processes.master);
         let answering = answering.and_then(|found| i32::try_from(found.pid).ok()).map(Pid::from_raw);
         let mut process = Self { program, files, master, running: None, abandoned: Abandoned::default() };
-        let found = match (answering, noted(&process.files)) {
-            (None, Some(pid)) => process.master.listens_soon().await.then_some(pid),
-            _ => answering,
-        };
-        if let Some(pid) = found {
+        // One that has just been started does not answer yet.
+        let found = answering.or_else(|| noted(&process.files));
+        if let Some(pid) = found.filter(|pid| !has_lost_directory(*pid, &process.files)) {
             tracing::info!(%pid, "taking over a running HAProxy");
             process.running = Some(Running::Found(pid));
             process.note(pid);
@@ -187,6 +186,13 @@ impl Process {
     fn log(&self) -> PathBuf {
         self.files.directory().join("haproxy.log")
     }
+}
+
+/// Whether a HAProxy runs in another directory than this one. Its sockets do not survive a move to another disk.
+fn has_lost_directory(pid: Pid, files: &Files) -> bool {
+    let own = std::fs::metadata(format!("/proc/{pid}/cwd"));
+    let (Ok(own), Ok(present)) = (own, std::fs::metadata(files.directory())) else { return false };
+    own.dev() != present.dev() || own.ino() != present.ino()
 }
 
 /// The process whose id was written down, if it still is a HAProxy with this configuration.

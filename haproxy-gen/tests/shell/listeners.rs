@@ -71,7 +71,7 @@ async fn the_abandoned_haproxy_stops(haproxy: PathBuf, lose_sockets: fn(&Path)) 
 
     api.has(&[app("web", &[server("new").await], json!({}))]);
     let second = Balancer::start_at(&haproxy, &directory, &api.address, http, &[]).await;
-    second.loads().await;
+    second.serves("web.org", "new").await;
     let listeners = || proffer_os::listeners::all().into_iter().filter(|listener| listener.address.port() == http);
     until("only one HAProxy listens", async || (listeners().count() == 1).then_some(())).await.unwrap();
     second.serves("web.org", "new").await;
