@@ -220,7 +220,7 @@ async fn networks_and_volumes_stay_with_their_first_container() -> Result<()> {
     docker.run("docker network create gone; docker create --name late --network gone $IMAGE true").await?;
     docker.run("docker network disconnect gone late; docker network rm gone").await?;
     let error = docker.fails("docker start late", 1, "not found").await?;
-    assert!(!error.contains("network gone not found"), "the request has reached the engine: {error}");
+    assert!(error.contains("because it was removed"), "the request has reached the engine: {error}");
 
     // These belong to another framework.
     pool.engine(0).run("docker volume create foreign; docker network create foreign").await?;

@@ -71,7 +71,8 @@ pub(super) fn cause(row: &str) -> Option<&'static str> {
         // Only `proffer docker connect` prints the cause of these.
         "docker-logs" | "docker-events" => Some("EOF"),
         // `docker run` has one connection for the output and one for the exit code, and reports the first that breaks.
-        "docker-run" => Some("the token was withdrawn|unexpected EOF"),
+        // If that is the output, `proffer docker connect` prints the cause, and withholds the exit code.
+        "docker-run" => Some("the token was withdrawn|unexpected EOF|its output may be incomplete"),
         _ => Some("the token was withdrawn"),
     }
 }
