@@ -5,6 +5,7 @@ mod faults;
 mod manual;
 mod queue;
 mod queue_and_service;
+mod sequences;
 mod steps;
 mod suppression;
 mod task_queue;

@@ -1,9 +1,12 @@
 //! A scheduler's own work and its queue share the offers and the demands.
 
+use crate::sequences::sequences;
 use proffer_framework::{
     Context, Demand, Framework, FrameworkId, Offer, Scheduler, TaskInfo, TaskQueue, TaskStatus, task, testing::World,
 };
 use std::time::Duration;
+
+const AGENT: &str = "cpus:2;mem:1024";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Request {
@@ -31,6 +34,8 @@ impl Mixed {
 }
 
 impl Scheduler for Mixed {
+    fn disconnected(&mut self, _: &mut Context<'_>, _: &str) {}
+
     fn subscribed(&mut self, context: &mut Context<'_>, _: &FrameworkId, _: bool) {
         if self.request == Request::Revive {
             context.revive();
@@ -48,7 +53,14 @@ impl Scheduler for Mixed {
     }
 
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
-        self.queue.update(context, status);
+        if status.task.as_str().starts_with("queued") {
+            self.queue.update(context, status);
+        } else if status.state.is_terminal() {
+            self.service = Some(large(&format!("{}-again", status.task)));
+            if self.request == Request::Revive {
+                context.revive();
+            }
+        }
     }
 
     fn after_events(&mut self, context: &mut Context<'_>) {
@@ -58,14 +70,50 @@ impl Scheduler for Mixed {
     }
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Step {
+    AddAgent,
+    Push,
+    FinishQueued,
+    ServiceFails,
+    NewLeader,
+}
+
+const STEPS: [Step; 5] = [Step::AddAgent, Step::Push, Step::FinishQueued, Step::ServiceFails, Step::NewLeader];
+
+const LENGTH: u32 = 3;
+
+fn take(world: &mut World<Mixed>, step: Step, place: usize) {
+    let running = |prefix: &str| world.running().into_iter().find(|task| task.starts_with(prefix));
+    match (step, running("queued"), running("service")) {
+        (Step::AddAgent, ..) => drop(world.add_agent(&format!("agent{place}"), AGENT)),
+        (Step::Push, ..) => {
+            world.scheduler_mut().queue.push(large(&format!("queued{place}")));
+            world.wake();
+        }
+        (Step::FinishQueued, Some(task), _) => world.finish(&task),
+        (Step::ServiceFails, _, Some(task)) => world.fail(&task),
+        (Step::NewLeader, ..) => world.new_leader(),
+        (Step::FinishQueued | Step::ServiceFails, ..) => {}
+    }
+}
+
 #[test]
-fn an_empty_queue_leaves_the_offers_on_for_a_service_whose_agent_comes_later() {
+fn after_any_sequence_the_service_and_the_queue_get_the_agents_that_come_later() {
     for request in [Request::Revive, Request::DemandBeforeQueue, Request::DemandAfterQueue] {
-        let mut world = World::new();
-        let scheduler = Mixed { request, service: Some(large("service")), queue: TaskQueue::default() };
-        world.start(Framework::builder("mixed"), scheduler);
-        world.add_agent("a", "cpus:2;mem:1024");
-        assert_eq!(world.running(), ["service"], "{request:?}");
+        for steps in sequences(&STEPS, LENGTH) {
+            let mut world = World::new();
+            let scheduler = Mixed { request, service: Some(large("service")), queue: TaskQueue::default() };
+            world.start(Framework::builder("mixed"), scheduler);
+            for (place, step) in steps.iter().chain(&[Step::AddAgent; LENGTH as usize + 1]).enumerate() {
+                take(&mut world, *step, place);
+            }
+            world.advance(Duration::from_secs(6));
+            let count = |tasks: Vec<String>, prefix: &str| tasks.iter().filter(|task| task.starts_with(prefix)).count();
+            let pushed = steps.iter().filter(|step| **step == Step::Push).count();
+            assert_eq!(count(world.running(), "service"), 1, "{request:?} {steps:?}");
+            assert_eq!(count(world.started(), "queued"), pushed, "{request:?} {steps:?}");
+        }
     }
 }
 
@@ -74,7 +122,7 @@ fn both_demands_count_on_a_full_cluster() {
     for request in [Request::DemandBeforeQueue, Request::DemandAfterQueue] {
         let mut world = World::new();
         for name in ["a", "b", "c", "d", "e"] {
-            world.add_agent(name, "cpus:2;mem:1024");
+            world.add_agent(name, AGENT);
         }
         world.add_competitor("cpus:1;mem:64", Duration::from_secs(10));
         let mut queue = TaskQueue::default();

@@ -1,5 +1,6 @@
 //! A scheduler gets no offer while it has suppressed offers, in whatever order its calls and the offers travel.
 
+use crate::sequences::sequences;
 use proffer_framework::{Context, Framework, Offer, Scheduler, TaskStatus, task, testing::World};
 use std::time::Duration;
 
@@ -45,8 +46,7 @@ const LENGTH: u32 = 5;
 
 #[test]
 fn no_sequence_of_steps_brings_an_offer_after_suppress_or_loses_one() {
-    for number in 0..STEPS.len().pow(LENGTH) {
-        let steps: Vec<Step> = (0..LENGTH).map(|place| STEPS[number / STEPS.len().pow(place) % STEPS.len()]).collect();
+    for steps in sequences(&STEPS, LENGTH) {
         println!("{steps:?}");
         let mut world = World::new();
         world.start(Framework::builder("one"), OneAtATime::default());
