@@ -6,19 +6,20 @@
 
 mod evidence;
 mod file;
+mod migrations;
 mod program;
 mod routes;
+mod rule;
 mod rules;
 mod shop;
 mod steps;
 
 use file::Variant;
-use program::{Part, Quality, Release};
 use proptest::{
     prelude::Rng,
     test_runner::{RngAlgorithm, TestRng},
 };
-use rules::Rule;
+use rule::Rule;
 use shop::Shop;
 use std::{collections::BTreeMap, fmt::Write};
 use steps::{STEPS, Step};
@@ -58,6 +59,7 @@ impl Findings {
         }
         shop.wait(SETTLING_TIME);
         shop.rules.check_settled(&shop.world);
+        shop.check_awaited_password();
         repair(&mut shop);
         self.sequences += 1;
         for (rule, detail) in shop.rules.violations {
@@ -191,6 +193,7 @@ const KNOWN: &[&str] = &[
     "Plain ReleaseMigration(Crashing,Good) 6",
     "Plain ReleaseMigration(Crashing,Good) 6 ScaleToZero(Web) 6 ScaleBack 6",
     "Plain ReleaseMigration(Crashing,Good) 6 SetCode 6",
+    "Plain ReleaseMigration(Crashing,Good) 6 SetCode 6 SetSecret 6",
     "FixedPort ReleaseWeb(Hanging) 6",
     "Plain ReleaseWeb(CrashingLate) 120 SetSecret 6",
     "Plain ReleaseMigration(Good,Good) 60 DatabaseIsAway 6",
@@ -219,19 +222,4 @@ fn known_sequences() {
         assert!(findings.run(variant, &steps, &pauses), "the last step does nothing");
     }
     findings.assert_none();
-}
-
-#[test]
-fn a_password_arrives_although_new_code_waits_for_a_failed_migration() {
-    let mut shop = Shop::new(Variant::Plain);
-    for step in [Step::ReleaseMigration(Quality::Crashing, Quality::Good), Step::SetCode] {
-        assert!(shop.take(step));
-        shop.wait(PAUSE);
-    }
-    assert!(shop.set_secret("later"));
-    shop.wait(REPAIR_TIME);
-    let alive = shop.world.cluster.alive().map(|(id, task)| Release::of(id, task));
-    let web: Vec<Release> = alive.filter(|release| release.program.part == Part::Web).collect();
-    assert!(web.len() == 2 && web.iter().all(|release| release.password.starts_with("later")), "{web:?}");
-    assert_eq!(shop.rules.violations, BTreeMap::new());
 }

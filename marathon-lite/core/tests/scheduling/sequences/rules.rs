@@ -5,6 +5,7 @@ use super::{
     file::{DATABASE, File, MIGRATION, Variant},
     program::{Part, Program, Quality, Release},
     routes::Routes,
+    rule::Rule,
 };
 use crate::world::{World, path};
 use marathon_lite_core::{
@@ -14,31 +15,6 @@ use marathon_lite_core::{
     scheduler::{Answer, View},
 };
 use std::collections::{BTreeMap, BTreeSet};
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Rule {
-    /// Rule 1.
-    OnlyTheUserDeploysAFailedReleaseAgain,
-    /// Rule 2.
-    NoOlderProgramStartsOnNewerData,
-    /// Rule 2.
-    NoPredecessorReturnsAcrossAMigrationOrAnOutage,
-    /// Rule 3.
-    AFailedDeploymentStaysListed,
-    /// Rule 3.
-    AFailedMigrationBlocksNoChange,
-    /// Rule 4.
-    WorkingInstancesStayUntilTheyAreReplaced,
-    /// Rule 4.
-    RoutesLeadToServingInstances,
-    /// Rule 5.
-    NoMigrationIsSkipped,
-    /// Rule 5.
-    NoMigrationRunsUnasked,
-    TheWorkingReleaseServes,
-    StatusNamesWhatDoesNotRun,
-    ACorrectFileRepairsEverything,
-}
 
 /// What a user has asked for with a command.
 #[derive(Debug, Clone)]
@@ -115,7 +91,7 @@ impl Rules {
         }
     }
 
-    fn violate(&mut self, rule: Rule, detail: String) {
+    pub(super) fn violate(&mut self, rule: Rule, detail: String) {
         self.violations.entry(rule).or_insert(detail);
     }
 
@@ -190,6 +166,10 @@ impl Rules {
         for spec in after.specs().filter(|spec| program_of(spec).part == Part::Web) {
             self.web_floor = self.web_floor.min(spec.instances());
         }
+    }
+
+    pub(super) fn has_succeeded(&self, release: &Release) -> bool {
+        self.last_success_of(&release.app).is_some_and(|last| last.release.program == release.program)
     }
 
     fn has_database_succeeded(&self) -> bool {

@@ -29,6 +29,8 @@ pub(super) struct Shop {
     pub(super) first_version: Timestamp,
     /// Whether it prints what happens.
     pub(super) traces: bool,
+    /// The password of the last command, if the web app must get it although a migration has failed.
+    pub(super) awaited_password: Option<String>,
     routes: Routes,
     numbers: u32,
     database_is_away_until: Timestamp,
@@ -45,6 +47,7 @@ impl Shop {
             rules: Rules::new(variant),
             first_version: Timestamp::default(),
             traces: false,
+            awaited_password: None,
             numbers: 0,
             database_is_away_until: Timestamp::default(),
         };
@@ -97,6 +100,7 @@ impl Shop {
             self.trace_state();
         }
         self.routes.follow(&mut self.world);
+        self.check_running_migration();
         self.rules.check(&self.world, &self.routes, self.is_database_away());
         true
     }
@@ -116,7 +120,7 @@ impl Shop {
         self.trace(format_args!("{tasks:?}, {} open, failed: {:?}", view.deployments.len(), Vec::from_iter(failed)));
     }
 
-    fn is_database_away(&self) -> bool {
+    pub(super) fn is_database_away(&self) -> bool {
         self.now() < self.database_is_away_until
     }
 

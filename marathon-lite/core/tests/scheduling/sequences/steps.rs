@@ -119,6 +119,9 @@ impl Step {
 impl Shop {
     /// Returns false if there was nothing to do, or marathon-lite has refused it.
     pub(super) fn take(&mut self, step: Step) -> bool {
+        if !matches!(step, Step::Wait | Step::WaitLong | Step::LeaderChanges) {
+            self.awaited_password = None;
+        }
         match step {
             Step::ApplyAgain => self.apply(),
             Step::ScaleGroupToZero => {
@@ -202,7 +205,10 @@ impl Shop {
 
     pub(super) fn set_secret(&mut self, word: &str) -> bool {
         let value = format!("{word}{}", self.next_number());
-        self.change_secret(&SecretChange::Set(Content(value.as_bytes().into())), Wish::SetSecret)
+        let must_arrive = word != WRONG_PASSWORD && self.has_only_failed_migration();
+        let is_set = self.change_secret(&SecretChange::Set(Content(value.as_bytes().into())), Wish::SetSecret);
+        self.awaited_password = (is_set && must_arrive).then_some(value);
+        is_set
     }
 
     pub(super) fn set_code(&mut self) -> bool {
