@@ -13,6 +13,7 @@ mod writer;
 
 pub use distribution::Distribution;
 pub use gpu_binding::GpuBinding;
+#[cfg(target_os = "linux")]
 pub(crate) use mpi_support::NO_PMIX_WARNING;
 
 use crate::{
