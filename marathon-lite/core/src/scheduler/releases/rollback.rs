@@ -79,6 +79,25 @@ impl View {
         self.has_worked(spec) && Use::all_of(spec).iter().filter(|used| used.name.kind == Kind::Config).all(is_proven)
     }
 
+    /// A restored version with the configuration files of the working release, if today's files still wait for a
+    /// migration. None: it has no such file.
+    pub(crate) fn without_waiting_files(&self, restored: &RunSpec) -> Option<RunSpec> {
+        let current = RunSpec::find(&self.root, restored.id())?;
+        if current.run_once().is_some() || self.may_start(&current) {
+            return None;
+        }
+        let working = Use::all_of(&self.fallback(&current)?);
+        let mut sources = restored.secrets().clone();
+        for text in sources.values_mut() {
+            let Some(source) = Source::valid(text).filter(|source| source.name.kind == Kind::Config) else { continue };
+            let is_earlier = |used: &&Use| used.name == source.name && Some(used.version) < source.version;
+            if let Some(used) = working.iter().find(is_earlier) {
+                *text = used.name.at(used.version);
+            }
+        }
+        (sources != *restored.secrets()).then(|| restored.with_secrets(sources))
+    }
+
     /// An earlier version with the number of instances and the secrets of today.
     pub(crate) fn restored(&self, earlier: &RunSpec, current: &RunSpec) -> RunSpec {
         let today = |text: &String| {
@@ -167,7 +186,11 @@ impl Editor<'_> {
                 targets.push(restored);
             }
         }
-        for target in &targets {
+        for target in &mut targets {
+            if let Some(without_files) = view.without_waiting_files(target) {
+                notes.push(waiting_files_note(target.id()));
+                *target = without_files;
+            }
             put_as_release(&mut root, target, self.version, target.config_version());
         }
         let mut edited = Edited { purpose: Purpose::Rollback, notes, ..self.finalized(root)? };
@@ -199,6 +222,14 @@ impl Marathon {
             earlier.into_iter().for_each(|earlier| self.copy_images(spec.id(), earlier.config_version(), version));
         }
     }
+}
+
+fn waiting_files_note(id: &PathId) -> Note {
+    let text = format!(
+        "{id} keeps its earlier configuration files, because the new ones waited for a migration. Its next release gets \
+         the new ones, unless you run `proffer config rollback`"
+    );
+    Note::new(id, text)
 }
 
 /// Puts a definition into a root as a new version of an earlier release.

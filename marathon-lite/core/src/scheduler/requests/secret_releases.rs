@@ -11,7 +11,7 @@ use crate::{
         deployments::change::{Change, Purpose},
         instances::images::Cause,
     },
-    secrets::{self, Kind, Name, Source, Use},
+    secrets::{self, Kind, Name, Use},
 };
 use access::Identity;
 use std::collections::BTreeMap;
@@ -38,10 +38,11 @@ impl Marathon {
             let has_new_file = name.kind == Kind::Secret && !self.view.needs_no_migration(&spec);
             let is_same = working.differs_only_in_secrets(&spec) && !(has_new_file && spec.run_once().is_some());
             let has_newer_data = self.view.has_newer_data(&working);
-            if name.kind == Kind::Secret && !has_newer_data && self.view.has_file_behind_migration(&spec, &working) {
+            let restored = self.view.restored(&working, &self.view.with_kept_count(&spec));
+            let without_files = self.view.without_waiting_files(&restored);
+            if let Some(target) = without_files.filter(|_| name.kind == Kind::Secret && !has_newer_data) {
                 change.notes.push(left_out_note(&spec, name));
-                let restored = self.view.restored(&working, &self.view.with_kept_count(&spec));
-                change.target.put_spec(with_files_of(&working, &restored), version);
+                change.target.put_spec(target, version);
                 instead.push(working);
             } else if is_same || has_newer_data {
                 change.retried.extend(version_in(&spec, name).map(|_| spec.id().clone()));
@@ -51,7 +52,7 @@ impl Marathon {
                 change.held_runs.insert(spec.id().clone());
             } else {
                 change.notes.push(left_out_note(&spec, name));
-                change.target.put_spec(self.view.restored(&working, &self.view.with_kept_count(&spec)), version);
+                change.target.put_spec(restored, version);
                 instead.push(working);
             }
         }
@@ -133,25 +134,9 @@ impl View {
         working.filter(|working| version_in(working, name).is_some_and(|version| version != to || is_moved))
     }
 
-    /// Whether a release has not started, and the working release would need a migration with today's configuration files.
-    fn has_file_behind_migration(&self, spec: &RunSpec, working: &RunSpec) -> bool {
-        spec.run_once().is_none() && !self.may_start(spec) && !self.needs_no_migration(&self.restored(working, spec))
-    }
-
     fn has_newer_data(&self, working: &RunSpec) -> bool {
         self.newest_on_volumes(working.id()) > Some(working.config_version())
     }
-}
-
-/// `restored` with the values of configuration files that the working release has.
-fn with_files_of(working: &RunSpec, restored: &RunSpec) -> RunSpec {
-    let mut sources = restored.secrets().clone();
-    for (key, text) in working.secrets() {
-        if Source::valid(text).is_some_and(|source| source.name.kind == Kind::Config) {
-            sources.insert(key.clone(), text.clone());
-        }
-    }
-    restored.with_secrets(sources)
 }
 
 fn version_in(spec: &RunSpec, name: &Name) -> Option<u32> {

@@ -55,6 +55,8 @@ pub(super) struct Rules {
     asked_migrations: BTreeSet<u32>,
     /// The programs that marathon-lite has given up, and that the user has not asked for since.
     given_up: BTreeSet<Program>,
+    /// Those of them that it had given up before the database's present outage.
+    given_up_before_outage: BTreeSet<Program>,
     /// The database that has last started on the volume.
     on_volume: Option<Program>,
     /// Whether the user has accepted that an older database starts.
@@ -81,6 +83,7 @@ impl Rules {
             code_needs: BTreeMap::new(),
             asked_migrations: BTreeSet::new(),
             given_up: BTreeSet::new(),
+            given_up_before_outage: BTreeSet::new(),
             on_volume: None,
             may_downgrade: false,
             succeeded: BTreeMap::new(),
@@ -210,6 +213,9 @@ impl Rules {
         self.check_routes(routes);
         self.check_ended_deployments(&view);
         self.note_results(&view);
+        if !is_database_away {
+            self.given_up_before_outage.clone_from(&self.given_up);
+        }
     }
 
     fn check_launch(&mut self, release: &Release, is_database_away: bool) {
@@ -249,7 +255,8 @@ impl Rules {
             return;
         }
         let returns = program == predecessor.release.program && program != working.release.program;
-        if returns && (working.migration > predecessor.migration || is_database_away) {
+        let is_blamed_for_outage = is_database_away && !self.given_up_before_outage.contains(&working.release.program);
+        if returns && (working.migration > predecessor.migration || is_blamed_for_outage) {
             let detail = format!("{program} returns after {}", working.release.program);
             self.violate(Rule::NoPredecessorReturnsAcrossAMigrationOrAnOutage, detail);
         } else if returns {
