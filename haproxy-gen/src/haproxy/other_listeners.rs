@@ -7,7 +7,13 @@ use nix::{
     unistd::{Pid, geteuid},
 };
 use proffer_os::listeners::{self, Listener};
-use std::{collections::BTreeSet, fs, os::unix::fs::MetadataExt, path::Path};
+use std::{
+    collections::BTreeSet,
+    ffi::OsStr,
+    fs,
+    os::unix::{ffi::OsStrExt, fs::MetadataExt},
+    path::Path,
+};
 
 /// The HAProxy of an earlier run whose directory was erased, or replaced by a copy. Nobody can update it any more.
 #[derive(Debug, Default)]
@@ -38,9 +44,13 @@ fn runs_with(pid: Pid, config: &Path) -> bool {
     let process = Path::new("/proc").join(pid.to_string());
     let Ok(arguments) = fs::read(process.join("cmdline")) else { return false };
     let words: Vec<&[u8]> = arguments.split(|byte| *byte == 0).collect();
-    let wanted: [&[u8]; 2] = [b"-f", config.as_os_str().as_encoded_bytes()];
+    // After a move, a link may lead from the earlier path to this file.
+    let is_config = |word: &[u8]| {
+        let path = Path::new(OsStr::from_bytes(word));
+        path == config || fs::canonicalize(path).is_ok_and(|target| target == config)
+    };
     words.contains(&&b"-W"[..])
-        && words.windows(2).any(|pair| pair == wanted)
+        && words.windows(2).any(|pair| pair[0] == b"-f" && is_config(pair[1]))
         && fs::metadata(&process).is_ok_and(|found| found.uid() == geteuid().as_raw())
         && fs::read_link(process.join("ns/net")).ok() == fs::read_link("/proc/thread-self/ns/net").ok()
 }

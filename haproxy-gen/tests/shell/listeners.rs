@@ -41,6 +41,13 @@ fn a_haproxy_whose_directory_was_moved_to_another_disk_is_replaced() {
 }
 
 #[harness::test]
+fn a_haproxy_whose_directory_has_become_a_link_to_another_disk_is_replaced() {
+    harness::require!(NetworkNamespaces, Program("ip"));
+    isolated_runtime()
+        .block_on(Box::pin(with_all_versions(|haproxy| the_abandoned_haproxy_stops(haproxy, replace_by_link))));
+}
+
+#[harness::test]
 fn another_listener_is_a_problem_while_it_shares_a_port() {
     harness::require!(NetworkNamespaces, Program("ip"));
     isolated_runtime().block_on(Box::pin(with_all_versions(a_shared_port_is_reported)));
@@ -56,6 +63,13 @@ fn replace_by_copy(directory: &Path) {
     assert!(Command::new("cp").arg("-a").arg(directory).arg(&copy).status().unwrap().success());
     erase(directory);
     std::fs::rename(copy, directory).unwrap();
+}
+
+fn replace_by_link(directory: &Path) {
+    replace_by_copy(directory);
+    let moved = directory.with_extension("moved");
+    std::fs::rename(directory, &moved).unwrap();
+    std::os::unix::fs::symlink(moved, directory).unwrap();
 }
 
 async fn the_abandoned_haproxy_stops(haproxy: PathBuf, lose_sockets: fn(&Path)) {
