@@ -321,3 +321,16 @@ fn the_rollback_of_its_file_does_not_run_a_migration() {
     world.pass(30);
     assert_eq!((launched(&world), world.deployments()), (vec!["migrate1", "migrate1", "web1"], 0));
 }
+
+#[test]
+fn a_rollback_does_not_count_the_failed_file_of_a_migration_as_run() {
+    let mut world = with_second_file();
+    end(&mut world, TaskState::Failed);
+    let version = world.view().root_versions.versions_of(&path("/")).into_iter().nth(1);
+    for _ in 0..2 {
+        world.deploy(Edit::RollBack { id: path("/shop"), version });
+        world.pass(30);
+        let view = world.view();
+        assert_eq!(view.root.app(&path("/shop/migrate")).unwrap().secrets["code"], "config:/shop/value@1");
+    }
+}

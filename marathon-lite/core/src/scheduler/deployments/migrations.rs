@@ -102,7 +102,7 @@ impl View {
         uses.iter().filter(|used| used.name.kind == Kind::Config).any(is_earlier) && self.has_dependants(spec.id())
     }
 
-    fn has_dependants(&self, id: &PathId) -> bool {
+    pub(crate) fn has_dependants(&self, id: &PathId) -> bool {
         let names: BTreeSet<PathId> = id.ancestors().chain([id.clone()]).collect();
         let of_apps = self.root.apps().flat_map(|app| &app.dependencies);
         let of_groups = self.root.groups().flat_map(|group| &group.dependencies);

@@ -3,7 +3,7 @@
 use crate::{
     app::{AppDefinition, PathId, Timestamp, VersionInfo},
     deployment::{ActionKind, Deployment, Note},
-    group::Root,
+    group::{Root, dependencies_of},
     pods::PodDefinition,
     release::Releases,
     run_spec::RunSpec,
@@ -79,23 +79,43 @@ impl View {
         self.has_worked(spec) && Use::all_of(spec).iter().filter(|used| used.name.kind == Kind::Config).all(is_proven)
     }
 
-    /// A restored version with the configuration files of the working release, if today's files still wait for a
-    /// migration. None: it has no such file.
-    pub(crate) fn without_waiting_files(&self, restored: &RunSpec) -> Option<RunSpec> {
-        let current = RunSpec::find(&self.root, restored.id())?;
-        if current.run_once().is_some() || self.may_start(&current) {
-            return None;
-        }
-        let working = Use::all_of(&self.fallback(&current)?);
+    /// `restored` without the values of configuration files that have never worked with its migrations in `root`.
+    /// If no working release has used a file, it gets the value of `earlier`. None: nothing changes.
+    pub(crate) fn with_proven_files(&self, restored: &RunSpec, earlier: &RunSpec, root: &Root) -> Option<RunSpec> {
+        let id = restored.id();
+        let worked: Vec<Use> = self.history_of(id).flat_map(|release| Use::all_of(&release)).collect();
         let mut sources = restored.secrets().clone();
         for text in sources.values_mut() {
             let Some(source) = Source::valid(text).filter(|source| source.name.kind == Kind::Config) else { continue };
-            let is_earlier = |used: &&Use| used.name == source.name && Some(used.version) < source.version;
-            if let Some(used) = working.iter().find(is_earlier) {
-                *text = used.name.at(used.version);
+            let latest =
+                |uses: &[Use]| uses.iter().filter(|used| used.name == source.name).map(|used| used.version).max();
+            let proven = latest(&worked).or_else(|| latest(&Use::all_of(earlier)));
+            if let Some(proven) = proven.filter(|proven| Some(*proven) < source.version) {
+                *text = source.name.at(proven);
             }
         }
-        (sources != *restored.secrets()).then(|| restored.with_secrets(sources))
+        if sources == *restored.secrets() {
+            return None;
+        }
+        let is_migration = restored.run_once().is_some() && self.has_dependants(id);
+        let has_migration = dependencies_of(root, id).iter().any(|dependency| dependency.run_once().is_some());
+        (is_migration || has_migration).then(|| restored.with_secrets(sources))
+    }
+
+    /// A rollback runs no migration, so it must not start a file that may need one, or count one as run.
+    fn keep_proven_files(&self, restored: RunSpec, earlier: &RunSpec, root: &Root, notes: &mut Vec<Note>) -> RunSpec {
+        let Some(proven) = self.with_proven_files(&restored, earlier, root) else { return restored };
+        let id = proven.id();
+        let kept = Use::all_of(&proven);
+        for left_out in Use::all_of(&restored).iter().filter(|used| !kept.contains(used)) {
+            let path = &left_out.name.path;
+            let text = format!(
+                "{id} does not get the latest value of {path}, because that has not worked with its migration. Applying \
+                 the definition again brings that value, unless you run `proffer config rollback {path}`"
+            );
+            notes.push(Note::new(id, text));
+        }
+        proven
     }
 
     /// An earlier version with the number of instances and the secrets of today.
@@ -166,6 +186,7 @@ impl Editor<'_> {
         let (mut root, mut targets) = match (RunSpec::find(&view.root, id), to) {
             (Some(spec), _) => {
                 let target = view.rollback_to(&spec, to)?;
+                let target = view.keep_proven_files(target.clone(), &target, &view.root, &mut notes);
                 let kept = view.new_value_of(&spec).filter(|value| value.is_used_by(&target));
                 notes.extend(kept.map(|value| Note::new(id, value.kept_by_rollback(id))));
                 (view.root.clone(), vec![target])
@@ -175,7 +196,8 @@ impl Editor<'_> {
         };
         for earlier in root.specs_below(id) {
             let Some(current) = RunSpec::find(&view.root, earlier.id()) else {
-                targets.push(view.restored(&earlier, &earlier.with_secrets(BTreeMap::new())));
+                let restored = view.restored(&earlier, &earlier.with_secrets(BTreeMap::new()));
+                targets.push(view.keep_proven_files(restored, &earlier, &root, &mut notes));
                 continue;
             };
             let restored = view.restored(&earlier, &current);
@@ -183,14 +205,10 @@ impl Editor<'_> {
                 root.put_spec(current, self.version);
                 notes.push(note);
             } else {
-                targets.push(restored);
+                targets.push(view.keep_proven_files(restored, &earlier, &root, &mut notes));
             }
         }
-        for target in &mut targets {
-            if let Some(without_files) = view.without_waiting_files(target) {
-                notes.push(waiting_files_note(target.id()));
-                *target = without_files;
-            }
+        for target in &targets {
             put_as_release(&mut root, target, self.version, target.config_version());
         }
         let mut edited = Edited { purpose: Purpose::Rollback, notes, ..self.finalized(root)? };
@@ -222,14 +240,6 @@ impl Marathon {
             earlier.into_iter().for_each(|earlier| self.copy_images(spec.id(), earlier.config_version(), version));
         }
     }
-}
-
-fn waiting_files_note(id: &PathId) -> Note {
-    let text = format!(
-        "{id} keeps its earlier configuration files, because the new ones waited for a migration. Its next release gets \
-         the new ones, unless you run `proffer config rollback`"
-    );
-    Note::new(id, text)
 }
 
 /// Puts a definition into a root as a new version of an earlier release.

@@ -39,8 +39,9 @@ impl Marathon {
             let is_same = working.differs_only_in_secrets(&spec) && !(has_new_file && spec.run_once().is_some());
             let has_newer_data = self.view.has_newer_data(&working);
             let restored = self.view.restored(&working, &self.view.with_kept_count(&spec));
-            let without_files = self.view.without_waiting_files(&restored);
-            if let Some(target) = without_files.filter(|_| name.kind == Kind::Secret && !has_newer_data) {
+            let waits = spec.run_once().is_none() && !self.view.may_start(&spec);
+            let proven = self.view.with_proven_files(&restored, &working, &self.view.root);
+            if let Some(target) = proven.filter(|_| waits && name.kind == Kind::Secret && !has_newer_data) {
                 change.notes.push(left_out_note(&spec, name));
                 change.target.put_spec(target, version);
                 instead.push(working);

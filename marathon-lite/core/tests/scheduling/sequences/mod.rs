@@ -197,6 +197,7 @@ const KNOWN: &[&str] = &[
     "Plain ReleaseMigration(Hanging,Good) 6 SetCode 6 RollBackGroup 20",
     "Pod ReleaseMigration(Crashing,Good) 20 CancelDeployment 0 SetCode 6 ReleaseMigration(Crashing,Good) 20 RollBackGroup 12",
     "EveryAgent ReleaseWeb(CrashingLate) 6 LeaderChanges 45 Rename(Good) 3 ReleaseDatabase(Unstartable) 0 DatabaseIsAway 45",
+    "Plain ReleaseMigration(Crashing,Good) 6 Rename(Good) 6 SetCode 6 RollBackGroup 20",
     "FixedPort ReleaseWeb(Hanging) 6",
     "Plain ReleaseWeb(CrashingLate) 120 SetSecret 6",
     "Plain ReleaseMigration(Good,Good) 60 DatabaseIsAway 6",
