@@ -16,7 +16,7 @@ once "a kill is reported although the container exits with 0" prints 'FINISHED.*
 if [ -e /sys/fs/cgroup/cgroup.controllers ]; then
     swapoff /dev/nvme0n1
     # The kernel may kill a second process before the first has freed its memory.
-    for pid in $$ $(pgrep proffer); do echo -1000 >"/proc/$pid/oom_score_adj"; done
+    for pid in $$ $(pidof proffer); do echo -1000 >"/proc/$pid/oom_score_adj"; done
     once "a full machine is told from a container's limit" prints 'the machine ran out of memory' \
         proffer run --docker busybox --mem 3000 --shell "$fill bs=2000M; true"
 fi
