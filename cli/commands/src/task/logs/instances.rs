@@ -36,13 +36,10 @@ const FAILURE_SHOWN_FOR: Duration = Duration::from_secs(300);
 /// Prints the output of an app's instance that has just failed. In a crash loop, its successor may have printed nothing
 /// yet, and during a release the current instances are those of the old version.
 pub(super) async fn print_last_failure(operator: &Operator, tasks: &Tasks, output: Output) -> Result<()> {
-    let ended_at = |task: &TaskRecord| {
-        let status = task.latest.as_ref().filter(|status| status.state() == TaskState::TaskFailed)?;
-        UNIX_EPOCH.checked_add(Duration::from_millis(status.timestamp_ms))
-    };
-    let last = tasks.all.iter().filter_map(|task| Some((ended_at(task)?, task))).max_by_key(|(at, _)| *at);
+    let failures = tasks.all.iter().filter_map(|task| Some((ended_at(task, TaskState::TaskFailed)?, task)));
+    let last = failures.max_by_key(|(at, _)| *at);
     let is_recent = |at: &SystemTime| at.elapsed().unwrap_or_default() < FAILURE_SHOWN_FOR;
-    let Some((_, task)) = last.filter(|(at, _)| is_recent(at) && matches!(tasks.owner, Owner::App(_))) else {
+    let Some((failed_at, task)) = last.filter(|(at, _)| is_recent(at) && matches!(tasks.owner, Owner::App(_))) else {
         return Ok(());
     };
     let hint = if output.stderr { "" } else { "; --stderr prints its errors" };
@@ -51,7 +48,19 @@ pub(super) async fn print_last_failure(operator: &Operator, tasks: &Tasks, outpu
     if tasks.current().iter().all(|current| current.id != task.id) {
         TaskOutput::new(task, Output { follow: false, ..output }, true).show(operator.clone()).await?;
     }
+    // Without this line, the output of a corrected migration would seem to belong to the failure.
+    let is_later_success =
+        |task: &&TaskRecord| ended_at(task, TaskState::TaskFinished).is_some_and(|at| at > failed_at);
+    for later in tasks.current().into_iter().filter(is_later_success) {
+        eprintln!("proffer: {} has succeeded since then", later.id);
+    }
     Ok(())
+}
+
+/// When the task ended, if it did so in this state.
+fn ended_at(task: &TaskRecord, state: TaskState) -> Option<SystemTime> {
+    let status = task.latest.as_ref().filter(|status| status.state() == state)?;
+    UNIX_EPOCH.checked_add(Duration::from_millis(status.timestamp_ms))
 }
 
 /// Prints the current tasks one after the other. Returns whether nothing is missing.
