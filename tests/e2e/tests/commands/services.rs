@@ -125,6 +125,30 @@ fn waiting_ends_at_a_crash_loop_and_at_the_timeout() {
 }
 
 #[harness::test]
+fn commands_report_the_last_attempt_of_a_run() {
+    let cluster = LocalCluster::up(1);
+    let files = harness::directory("files").unwrap();
+    let add = |id: &str, fields: &[&str]| {
+        cluster.proffer(&[&["app", "add", id, "cpus=0.1", "mem=16"], fields].concat()).success();
+    };
+    let fail_three_times =
+        |name: &str| format!("cmd=cd {}; echo >>{name}; [ $(wc -l <{name}) -gt 3 ]", files.path().display());
+    add("/alone", &[&fail_three_times("alone"), "runOnce=true", "runOncePolicy.maxAttempts=5"]);
+
+    add("/migrate", &["cmd=true", "runOnce=true", "runOncePolicy.maxAttempts=1"]);
+    add("/web", &["cmd=sleep 1000", r#"dependencies=["/migrate"]"#]);
+    for (name, attempts, code) in [("bad", 3, 1), ("good", 4, 0)] {
+        let policy = format!("runOncePolicy.maxAttempts={attempts}");
+        let update = ["app", "update", "/migrate", &fail_three_times(name), &policy];
+        let said = failure(&cluster.proffer(&update).code(code));
+        assert_eq!(std::fs::read(files.path().join(name)).unwrap().len(), attempts, "{said}");
+        let said = failure(&cluster.proffer(&["logs", "/migrate"]).success());
+        assert_eq!(said.contains("has succeeded since then"), code == 0, "{said}");
+    }
+    cluster.down();
+}
+
+#[harness::test]
 fn a_fix_replaces_a_release_that_crashes_but_not_one_that_works() {
     let cluster = LocalCluster::up(1);
     let update = |fields: &[&str]| cluster.proffer(&[&["app", "update", "/web"], fields].concat());

@@ -73,13 +73,15 @@ pub(super) async fn check(marathon: &Marathon, apps: &[String], deadline: Option
             if brief.failed_release.is_some() {
                 bail!("{app} does not run as it is defined: {summary}");
             }
-            let has_failed = brief.is_crash_loop() || brief.runs.is_some_and(|runs| runs.failed > 0);
-            if is_migrating && !has_failed {
+            // A run only fails with its last attempt, although its earlier attempts count as a crash loop.
+            let has_failed = brief.runs.map_or_else(|| brief.is_crash_loop(), |runs| runs.failed > 0);
+            if (is_migrating || brief.is_crash_loop()) && !has_failed {
+                let kind = if is_migrating { "migration" } else { "run-once app" };
                 if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-                    bail!("timed out while waiting for the migration {app}, which continues: {summary}");
+                    bail!("timed out while waiting for the {kind} {app}, which continues: {summary}");
                 }
                 if shown.insert(app, is_well) != Some(is_well) {
-                    eprintln!("waiting for the end of the migration {app}: {summary}");
+                    eprintln!("waiting for the end of the {kind} {app}: {summary}");
                 }
                 start = Instant::now();
                 open.push((app, false));
@@ -87,7 +89,11 @@ pub(super) async fn check(marathon: &Marathon, apps: &[String], deadline: Option
             }
             if !is_well && (has_failed || start.elapsed() >= TIMEOUT) {
                 let has_run = has_failed || was_well || brief.restarts.is_some();
-                let fault = if has_run { "did not keep running" } else { "does not run yet" };
+                let fault = match brief.runs {
+                    Some(_) if has_failed => "a run has failed",
+                    _ if has_run => "did not keep running",
+                    _ => "does not run yet",
+                };
                 bail!("{app} was deployed, but {fault}: {summary}");
             }
             // The successor of a failed instance may have started only a moment ago.
