@@ -71,6 +71,8 @@ pub(super) struct Model {
     /// Each such command, with the last time at which it may have taken effect.
     undos: Vec<(Undo, u64)>,
     pub(super) jobs: Vec<Job>,
+    /// The names that the administrator has used too. `jobs` lacks a job until its submission has an answer.
+    pub(super) shared_job_names: BTreeSet<String>,
     /// The containers that were asked for.
     pub(super) containers: BTreeSet<String>,
     /// The name and time of each `docker run` of the present round that may have created a container.

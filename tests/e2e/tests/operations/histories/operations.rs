@@ -235,7 +235,10 @@ impl Operation {
             Self::Reactivate(node) => Request::of(format!("proffer agent reactivate {node}")),
             Self::Submit { elements, seconds } => submission(new_job(model, *elements), *seconds),
             Self::SubmitSameName => {
-                let name = model.jobs.last().filter(|job| job.owner == Owner::User)?.name.clone();
+                let name = model.jobs.iter().rfind(|job| job.owner == Owner::User)?.name.clone();
+                if !model.shared_job_names.insert(name.clone()) {
+                    return None;
+                }
                 submission(Job { name, owner: Owner::Admin, ..new_job(model, 1) }, 8)
             }
             Self::ChangeJob(verb) => {
