@@ -57,7 +57,7 @@ proffer apply -f db.yaml
 hosts() { proffer run -- curl -fsS db.vip.proffer:5432/hosts; }
 first=$(eventually hosts)
 other=$(tr 12 21 <<<"$first")
-example reference/services/volumes.md 'volume export' | sed "s/node2/$other/" | as_operator bash -e
+example operate/routine.md 'volume export' | sed "s/NEW_HOST/$other/" | as_operator bash -e
 eventually "hosts | is '$first $other'"
 
 proffer run --docker busybox -- date | grep UTC

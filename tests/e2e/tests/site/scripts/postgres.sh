@@ -29,7 +29,7 @@ for _ in 1 2; do
     to=$(agent | tr 12 21)
     sql "INSERT INTO steps VALUES ('$to')"
     expected=$(sql 'SELECT name FROM steps' | paste -s -d ' ')
-    example reference/services/volumes.md 'volume export' | sed "s/node2/$to/" | as_operator bash
+    example operate/routine.md 'volume export' | sed "s/NEW_HOST/$to/" | as_operator bash
     rows "$expected"
     agent | is "$to"
 done
