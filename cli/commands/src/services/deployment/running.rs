@@ -76,12 +76,13 @@ pub(super) async fn check(marathon: &Marathon, apps: &[String], deadline: Option
             // A run only fails with its last attempt, although its earlier attempts count as a crash loop.
             let has_failed = brief.runs.map_or_else(|| brief.is_crash_loop(), |runs| runs.failed > 0);
             if (is_migrating || brief.is_crash_loop()) && !has_failed {
-                let kind = if is_migrating { "migration" } else { "run-once app" };
+                let awaited = if is_migrating { "the end of the migration" } else { "a working attempt of" };
                 if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-                    bail!("timed out while waiting for the {kind} {app}, which continues: {summary}");
+                    bail!("timed out while waiting for {awaited} {app}, which continues: {summary}");
                 }
-                if shown.insert(app, is_well) != Some(is_well) {
-                    eprintln!("waiting for the end of the {kind} {app}: {summary}");
+                let state = (is_well, brief.restarts.as_ref().map(|restarts| restarts.count));
+                if shown.insert(app, state) != Some(state) {
+                    eprintln!("waiting for {awaited} {app}: {summary}");
                 }
                 start = Instant::now();
                 open.push((app, false));
