@@ -31,8 +31,9 @@ impl Confirmation {
         volumes.retain(|volume| {
             volume.state() != v1::VolumeState::Removing && agents.iter().any(|agent| agent.id == volume.agent_id)
         });
-        let advice = "Their data does not move, and their apps wait. While an agent is connected, `proffer volume export` \
-                      copies the data.\nLater, it only returns if the agent starts with its work directory and --join-anew.";
+        let advice = "Their data does not move, and any app that uses one waits. While an agent is connected, \
+                      `proffer volume export` copies the data.\n\
+                      Later, it only returns if the agent starts with its work directory and --join-anew.";
         let of_docker =
             "\nContainers cannot use a lost Docker volume until you remove it. Fetch its data first with `docker cp`.";
         let advice = format!("{advice}{}", if has_docker { of_docker } else { "" });
