@@ -134,6 +134,9 @@ fn commands_report_the_last_attempt_of_a_run() {
     let fail_three_times =
         |name: &str| format!("cmd=cd {}; echo >>{name}; [ $(wc -l <{name}) -gt 3 ]", files.path().display());
     add("/alone", &[&fail_three_times("alone"), "runOnce=true", "runOncePolicy.maxAttempts=5"]);
+    // This delay is longer than a command waits for an app that does not run.
+    let fail_once = format!("cmd=! mkdir {}/once", files.path().display());
+    add("/delayed", &[&fail_once, "runOnce=true", "runOncePolicy.maxAttempts=2", "backoffSeconds=12"]);
 
     add("/migrate", &["cmd=true", "runOnce=true", "runOncePolicy.maxAttempts=1"]);
     add("/web", &["cmd=sleep 1000", r#"dependencies=["/migrate"]"#]);

@@ -75,7 +75,8 @@ pub(super) async fn check(marathon: &Marathon, apps: &[String], deadline: Option
             }
             // A run only fails with its last attempt, although its earlier attempts count as a crash loop.
             let has_failed = brief.runs.map_or_else(|| brief.is_crash_loop(), |runs| runs.failed > 0);
-            if (is_migrating || brief.is_crash_loop()) && !has_failed {
+            let is_retrying = brief.runs.is_some() && brief.restarts.is_some() && !is_well;
+            if (is_migrating || is_retrying) && !has_failed {
                 let awaited = if is_migrating { "the end of the migration" } else { "a working attempt of" };
                 if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                     bail!("timed out while waiting for {awaited} {app}, which continues: {summary}");
