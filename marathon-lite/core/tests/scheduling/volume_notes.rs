@@ -13,6 +13,7 @@ use marathon_lite_core::{
 };
 use proto_types::TaskState;
 use serde_json::json;
+use std::collections::BTreeMap;
 
 /// Moves the database to a new volume on a3, and returns the name of that.
 fn move_database(world: &mut World) -> String {
@@ -104,6 +105,15 @@ fn the_release_of_the_backup_only_starts_on_later_data_when_the_operator_says_so
     }
 }
 
+/// The operator confirms the restore before marathon-lite has heard of any task.
+fn restore_and_confirm_early(world: &mut World, backup: BTreeMap<String, Vec<u8>>) {
+    world.store = backup;
+    world.store.insert(RESTORED_KEY.to_owned(), world.now.wall.0.to_string().into_bytes());
+    world.crash_without_master();
+    world.input(Input::ConfirmRestore);
+    world.subscribe();
+}
+
 #[test]
 fn an_early_confirmation_replaces_the_later_release_without_a_new_problem() {
     let (mut world, ..) = running(1);
@@ -111,14 +121,26 @@ fn an_early_confirmation_replaces_the_later_release_without_a_new_problem() {
     let old = world.running();
     world.update("/db", json!({"cmd": "later"}));
     world.pass(60);
-    world.store = backup;
-    world.store.insert(RESTORED_KEY.to_owned(), world.now.wall.0.to_string().into_bytes());
-    world.crash_without_master();
-    world.input(Input::ConfirmRestore);
-    world.subscribe();
+    restore_and_confirm_early(&mut world, backup);
     world.pass(130);
     assert_eq!(world.running(), old);
     assert_eq!(world.view().problems(Timestamp::from_millis(world.now.wall.0)), []);
+}
+
+/// Commands or repeated claims may ask for lists of volumes so often that no regular one becomes due.
+#[test]
+fn frequent_lists_of_volumes_do_not_keep_an_unknown_task_waiting() {
+    let (mut world, ..) = running(1);
+    let backup = world.store.clone();
+    let old = world.running();
+    world.update("/db", json!({"cmd": "later"}));
+    world.pass(60);
+    restore_and_confirm_early(&mut world, backup);
+    for _ in 0..130 {
+        world.command(Command::Volume(attach("no-such-volume.0", "/db"))).unwrap_err();
+        world.pass(1);
+    }
+    assert_eq!(world.running(), old);
 }
 
 #[test]

@@ -8,10 +8,7 @@ use crate::{
     scheduler::{Body, Marathon},
 };
 use proto_types::{ReservationId, TaskId};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 /// The time between two lists while instances wait.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -37,18 +34,21 @@ impl Marathon {
         self.detach_again();
         if self.volumes.asked.is_none() && self.now.monotonic >= self.volumes.listed_at + POLL_INTERVAL {
             self.volumes.waiting.retain(|id| self.queue.items().contains_key(id));
-            let unknown: BTreeSet<TaskId> = self.volumes.unknown_tasks.keys().cloned().collect();
-            let is_checking = self.reservations.are_unchecked || self.reservations.awaits_agents || !unknown.is_empty();
-            if is_checking || !self.volumes.waiting.is_empty() {
-                self.volumes.request_list().unknown_tasks = unknown;
+            let is_checking = self.reservations.are_unchecked || self.reservations.awaits_agents;
+            if is_checking || !self.volumes.unknown_tasks.is_empty() || !self.volumes.waiting.is_empty() {
+                self.volumes.request_list();
             }
         }
     }
 
     /// One question is open at a time, so that each list is newer than the work that waits for it.
     pub(crate) fn ask_for_volumes(&mut self) {
-        if self.volumes.asked.is_none() && self.volumes.next.is_some() {
-            self.volumes.asked = self.volumes.next.take();
+        if self.volumes.asked.is_none()
+            && let Some(mut work) = self.volumes.next.take()
+        {
+            // Every list serves the unknown tasks, because frequent ones keep the regular list from becoming due.
+            work.unknown_tasks = self.volumes.unknown_tasks.keys().cloned().collect();
+            self.volumes.asked = Some(work);
             self.outbox.push(Body::ListVolumes);
         }
     }
