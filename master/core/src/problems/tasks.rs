@@ -42,7 +42,7 @@ impl Phase {
         match task.latest.state {
             state if state.is_terminal() || state == TaskState::Unreachable || task.is_waiting => None,
             state if state == TaskState::Killing || task.kill.is_some() => Some(Self::Stopping),
-            TaskState::Staging | TaskState::Starting => Some(Self::Starting),
+            TaskState::Staging | TaskState::Starting if !task.latest.awaits_owner() => Some(Self::Starting),
             _ => None,
         }
     }

@@ -267,3 +267,22 @@ fn a_frozen_agent_with_tasks_is_critical_within_15_seconds_until_it_answers() {
     monitored.world.advance_alive(Duration::from_secs(5), &[&agent]);
     assert_eq!(monitored.problems(), []);
 }
+
+#[test]
+fn a_starting_task_is_stuck_unless_it_awaits_its_owner() {
+    for awaits_owner in [false, true] {
+        let mut monitored = Monitored::new();
+        let agent = monitored.world.agent("cpus:1;mem:64");
+        let scheduler = monitored.world.scheduler("web", &["*"]);
+        let key = monitored.world.run(&scheduler, "t", "cpus:1;mem:64");
+        let mut status = monitored.world.status("t", TaskState::Starting, 1);
+        if awaits_owner {
+            status.set_awaits_owner();
+        }
+        monitored.world.say(&agent, FromAgent::Updates(vec![(key.framework, status)]));
+        monitored.world.acknowledge(&scheduler, "t", 1);
+        monitored.skip(301);
+        let expected: &[&str] = if awaits_owner { &[] } else { &["Task t of web does not start"] };
+        assert_eq!(monitored.titles(), expected);
+    }
+}

@@ -120,6 +120,9 @@ pub struct TaskStatus {
 /// `TaskStatus` cannot get such a field. The SDK exports the struct, so a new field would break the code of users.
 const PERMISSION_ERROR_LABEL: &str = "proffer.permission_error";
 
+/// The label that holds [`TaskStatus::awaits_owner`].
+const AWAITS_OWNER_LABEL: &str = "proffer.awaits_owner";
+
 impl TaskStatus {
     /// Creates an update in which all other fields are empty.
     #[must_use]
@@ -169,6 +172,19 @@ impl TaskStatus {
     #[doc(hidden)]
     pub fn take_permission_error(&mut self) -> bool {
         self.labels.remove(PERMISSION_ERROR_LABEL).is_some()
+    }
+
+    /// Whether a task stays STARTING until its owner acts, as after `docker create`. Such a task is not stuck.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn awaits_owner(&self) -> bool {
+        self.labels.contains_key(AWAITS_OWNER_LABEL)
+    }
+
+    /// Makes [`Self::awaits_owner`] true.
+    #[doc(hidden)]
+    pub fn set_awaits_owner(&mut self) {
+        self.labels.insert(AWAITS_OWNER_LABEL.to_owned(), String::new());
     }
 
     /// If the state is KILLING or KILLED, sets the reason to `AgentDraining`. An update with another state stays

@@ -61,6 +61,18 @@ fn running(task: &TaskId, container: &ReportedContainer) -> TaskStatus {
     TaskStatus { container: Some(container), ..report(task, TaskState::Running, "") }
 }
 
+fn first_status(task: &TaskId, container: Option<&ReportedContainer>) -> TaskStatus {
+    if let Some(container) = container.filter(|container| container.state.runs()) {
+        return running(task, container);
+    }
+    let mut status = report(task, TaskState::Starting, "");
+    // The client decides when a new container starts. The claim of a build never has a container.
+    if container.is_none_or(|container| container.state == ContainerState::Created) {
+        status.set_awaits_owner();
+    }
+    status
+}
+
 impl State {
     /// Begins with the interrupted containers that earlier executors have stored.
     #[must_use]
@@ -119,8 +131,7 @@ impl State {
             self.updates.push(report(&task, TaskState::Finished, "the node executor has started"));
             return;
         }
-        let container = self.containers.get(&key).filter(|container| container.state.runs());
-        let status = container.map_or_else(|| report(&task, TaskState::Starting, ""), |one| running(&task, one));
+        let status = first_status(&task, self.containers.get(&key));
         let state = status.state;
         self.updates.push(TaskStatus { data: gpus.into(), ..status });
         self.keys.insert(task.clone(), key.clone());

@@ -36,6 +36,18 @@ impl State {
 }
 
 #[test]
+fn a_claim_only_awaits_its_owner_if_the_container_has_never_run() {
+    for (known, awaits_owner) in [(None, true), (Some(Created), true), (Some(Running), false), (Some(Exited), false)] {
+        let mut state = State::default();
+        if let Some(known) = known {
+            state.observe(seen("a", known, None));
+        }
+        state.claim("a1");
+        assert_eq!(state.updates[0].awaits_owner(), awaits_owner, "{known:?}");
+    }
+}
+
+#[test]
 fn a_claim_lasts_for_one_run_of_its_container() {
     let mut state = State::default();
     state.claim("a1");
