@@ -10,6 +10,9 @@ const LATE_MS: u64 = 45_000;
 /// The value of something that does not exist.
 pub(super) const ABSENT: &str = "absent";
 
+/// The value of a container that has exited or was never started. `docker stop` changes neither.
+pub(super) const STOPPED: &str = "stopped";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
     Done,
@@ -75,7 +78,7 @@ pub(super) struct Model {
     pub(super) shared_job_names: BTreeSet<String>,
     /// The containers that were asked for.
     pub(super) containers: BTreeSet<String>,
-    /// The name and time of each `docker run` of the present round that may have created a container.
+    /// The name and time of each `docker run` or `create` of the present round that may have created a container.
     pub(super) runs: Vec<(String, Period)>,
     names: u64,
 }

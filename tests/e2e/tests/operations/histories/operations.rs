@@ -2,7 +2,7 @@
 
 use super::{
     History,
-    model::{ABSENT, Change, Job, Model, Outcome, Owner, Undo},
+    model::{ABSENT, Change, Job, Model, Outcome, Owner, STOPPED, Undo},
     note,
 };
 use crate::operations::cluster::PROGRAMS;
@@ -42,6 +42,7 @@ pub(super) enum JobVerb {
 #[derive(Debug, Clone, Copy)]
 pub(super) enum ContainerVerb {
     Run,
+    Create,
     Stop,
     Start,
     Remove,
@@ -163,12 +164,14 @@ impl Quality {
 }
 
 impl ContainerVerb {
-    pub(super) const ALL: [Self; 5] = [Self::Run, Self::Run, Self::Stop, Self::Start, Self::Remove];
+    pub(super) const ALL: [Self; 6] = [Self::Run, Self::Run, Self::Create, Self::Stop, Self::Start, Self::Remove];
 
     fn request(self, name: &str) -> Request {
+        let container = format!("--init --restart unless-stopped --name {name} busybox sleep 1d");
         let (words, state) = match self {
-            Self::Run => (format!("run -d --init --restart unless-stopped --name {name} busybox sleep 1d"), "running"),
-            Self::Stop => (format!("stop -t 1 {name}"), "exited"),
+            Self::Run => (format!("run -d {container}"), "running"),
+            Self::Create => (format!("create {container}"), STOPPED),
+            Self::Stop => (format!("stop -t 1 {name}"), STOPPED),
             Self::Start => (format!("start {name}"), "running"),
             Self::Remove => (format!("rm -f {name}"), ABSENT),
         };
@@ -292,9 +295,11 @@ impl History {
         let quoted = request.line.replace('\'', r"'\''");
         let ran = shell.attempt(&format!("timeout -k 5 100 bash -c '{quoted}'")).await?;
         let is_run = matches!(operation, Operation::Container(ContainerVerb::Run, _));
+        let creates = is_run || matches!(operation, Operation::Container(ContainerVerb::Create, _));
         let outcome = match ran.code {
             Some(0) => Outcome::Done,
             _ if ran.errors.contains("is being changed by") => Outcome::Refused,
+            _ if creates && ran.errors.contains("is already in use by") => Outcome::Refused,
             // A restore may come between the two requests of a `docker run`.
             _ if !is_run && ran.errors.contains("cannot tell whether container") => Outcome::Refused,
             _ => Outcome::Unknown,
@@ -307,7 +312,7 @@ impl History {
         ));
         let mut model = self.model.borrow_mut();
         for mut change in request.changes {
-            if is_run {
+            if creates && outcome != Outcome::Refused {
                 model.runs.push((change.name.clone(), began..now()));
             }
             // A `docker run` that fails halfway may leave its container in any state.

@@ -2,7 +2,7 @@
 
 use super::{
     CONTROLS, History, NODES,
-    model::ABSENT,
+    model::{ABSENT, STOPPED},
     operations::{App, DOCKER, Operation, Quality, SECRET},
     plan::Round,
 };
@@ -102,6 +102,9 @@ impl History {
         if round.has_agent_fault() {
             self.repeat_failed_releases().await?;
         }
+        if round.has_agent_fault() || round.has_restore() {
+            self.confirm_unknown_tasks().await?;
+        }
         for job in self.json("job list").await? {
             self.admin.attempt(&format!("proffer job release {}", job["id"])).await?;
         }
@@ -122,13 +125,25 @@ impl History {
         Ok(values)
     }
 
-    /// A good release may fail because its machine has. The manual says to apply it again.
+    /// A good release may fail or count as a crash loop because of its machine's faults. The manual says to apply it again.
     async fn repeat_failed_releases(&self) -> Result<()> {
         let listed = self.admin.run("proffer app list").await?;
+        let mut loops = visitors::problems(&self.admin).await?;
+        loops.retain(|problem| problem["kind"] == "crash_loop");
         for app in App::ALL {
-            if listed.lines().any(|line| line.starts_with(&app.id()) && line.contains("RELEASE_FAILED")) {
+            let has_failed = listed.lines().any(|line| line.starts_with(&app.id()) && line.contains("RELEASE_FAILED"));
+            if has_failed || loops.iter().any(|problem| text(&problem["title"]).contains(&app.id())) {
                 self.insist(&Operation::Update(app)).await?;
             }
+        }
+        Ok(())
+    }
+
+    /// A new leader cannot tell tasks that were given up from those that a restore has hidden. It warns for an hour.
+    async fn confirm_unknown_tasks(&self) -> Result<()> {
+        let problems = visitors::problems(&self.admin).await?;
+        if problems.iter().any(|problem| problem["title"] == "marathon-lite killed tasks that it does not know") {
+            self.admin.run("proffer backup release").await?;
         }
         Ok(())
     }
@@ -155,16 +170,24 @@ impl History {
     }
 
     /// Each agent runs exactly its listed tasks, and uses the sum of their resources.
+    ///
+    /// A container that was never started runs nothing, but keeps its claim for longer than a recovery may take.
     async fn check_machines(&self, tasks: &[Value]) -> Result<()> {
         const RUNNING: &str = r#"grep -saho 'PROFFER_TASK_ID=[[:graph:]]*' /proc/[0-9]*/environ | cut -d = -f 2
             docker ps --filter label=proffer.pool --format '{{.Label "proffer.task"}}'"#;
+        const CREATED: &str = r#"docker ps --filter status=created --format '{{.Label "proffer.task"}}'"#;
         let agents = self.json("agents").await?;
         ensure!(agents.len() == NODES.len(), "the agents are {}", Value::from(agents));
         for agent in &agents {
             let node = text(&agent["hostname"]);
             let own: Vec<&Value> = tasks.iter().filter(|task| task["agent_id"] == agent["id"]).collect();
-            let listed: BTreeSet<&str> = own.iter().map(|task| running_id(task)).collect();
-            let running = self.site.shell("root", node).run(RUNNING).await?;
+            let shell = self.site.shell("root", node);
+            let created = shell.run(CREATED).await?;
+            let awaits_start =
+                |task: &Value| task["state"] == "STARTING" && created.lines().any(|key| key == running_id(task));
+            let started = own.iter().filter(|task| !awaits_start(task));
+            let listed: BTreeSet<&str> = started.map(|task| running_id(task)).collect();
+            let running = shell.run(RUNNING).await?;
             let running: BTreeSet<&str> = running.lines().collect();
             ensure!(running == listed, "{node} runs {running:?}, but its tasks are {listed:?}");
             for name in ["cpus", "mem"] {
@@ -193,6 +216,11 @@ impl History {
             self.model.borrow().check_container_name(name)?;
         }
         ensure!(listed == existing, "the front lists {listed:?}, but the engines have {existing:?}");
+        for state in existing.values_mut() {
+            if state == "created" || state == "exited" {
+                STOPPED.clone_into(state);
+            }
+        }
         for name in names {
             existing.entry(name).or_insert_with(|| ABSENT.to_owned());
         }
