@@ -404,7 +404,8 @@ impl Cluster {
         let asked = if queries.is_empty() { all } else { queries.iter().map(|query| query.task.clone()).collect() };
         for task in asked {
             let state = self.tasks.get(&task).map_or(TaskState::Unknown, |task| task.state);
-            let status = TaskStatus::new(task, state, Source::Master, wall);
+            let agent = self.tasks.get(&task).map(|task| task.agent.clone());
+            let status = TaskStatus { agent, ..TaskStatus::new(task, state, Source::Master, wall) };
             self.reported.push(MasterEvent::Update(status.because(Reason::Reconciliation, "")));
         }
     }

@@ -143,6 +143,25 @@ fn frequent_lists_of_volumes_do_not_keep_an_unknown_task_waiting() {
     assert_eq!(world.running(), old);
 }
 
+/// A new master knows neither the tasks nor the notes of an agent until that has registered.
+#[test]
+fn a_list_without_the_agents_notes_kills_no_task() {
+    let (mut world, data, _) = running(1);
+    let backup = world.store.clone();
+    restart(&mut world);
+    let ids = instance_ids(&world);
+    restore_and_confirm_early(&mut world, backup);
+    world.settle();
+    let notes = std::mem::take(&mut world.cluster.volume_notes);
+    world.cluster.reach(&data[0].0, false, world.now.wall);
+    world.cluster.reported();
+    world.pass(5);
+    world.cluster.volume_notes = notes;
+    world.cluster.reach(&data[0].0, true, world.now.wall);
+    world.pass(130);
+    assert_eq!((instance_ids(&world), world.view().problems(Timestamp::from_millis(world.now.wall.0))), (ids, vec![]));
+}
+
 #[test]
 fn scaling_to_zero_does_not_free_the_data_of_a_lost_release() {
     let (mut world, ..) = running(1);

@@ -8,7 +8,7 @@ use crate::{
     instances::{Condition, ContainerTask, Instance, app_of, container_task_id},
     json::Refusal,
     launch::NewInstance,
-    reservations::{Reservation, Status, VolumeNote},
+    reservations::{Presence, Reservation, Status, VolumeNote},
     run_spec::RunSpec,
     scheduler::{Marathon, deployments::change::Change, instances::transitions::rules},
 };
@@ -91,7 +91,7 @@ impl Marathon {
         let app = spec.id();
         let mut noted = self.reservations.of_app(app).filter_map(|volume| Some((volume, self.noted(volume, &spec)?)));
         let Some((volume, instance)) = noted.find(|(_, instance)| instance.tasks().any(|own| own == task)) else {
-            return Verdict::Kill;
+            return if self.may_lack_note(task, app) { Verdict::Wait } else { Verdict::Kill };
         };
         if self.view.restore.restored.is_none() && self.is_used_by_unknown_release(volume, &spec) {
             return Verdict::Replace;
@@ -115,6 +115,13 @@ impl Marathon {
             }
             _ => Verdict::Kill,
         }
+    }
+
+    /// A new master only has the notes of an agent's volumes once the agent has registered.
+    fn may_lack_note(&self, task: &TaskId, app: &PathId) -> bool {
+        let agent = self.volumes.unknown_tasks.get(task).and_then(|status| status.agent.as_ref());
+        let mut on_agent = self.reservations.of_app(app).filter(|volume| Some(volume.agent()) == agent);
+        on_agent.any(|volume| volume.presence == Presence::Unreachable)
     }
 
     /// The instance that has last used a volume, as if it had just been launched.
