@@ -59,6 +59,7 @@ pub(super) async fn print_warnings(marathon: &Marathon, apps: &[String]) {
 /// An error if any of these apps and pods does not run.
 ///
 /// It waits for the end of a migration until `deadline`, because a deployment only does so for another app's release.
+/// It waits just as long for a run that has failed and has attempts left.
 pub(super) async fn check(marathon: &Marathon, apps: &[String], deadline: Option<Instant>) -> Result<()> {
     let mut start = Instant::now();
     let mut shown = BTreeMap::new();

@@ -66,7 +66,7 @@ fn first_status(task: &TaskId, container: Option<&ReportedContainer>) -> TaskSta
         return running(task, container);
     }
     let mut status = report(task, TaskState::Starting, "");
-    // The client decides when a new container starts. The claim of a build never has a container.
+    // The client decides when a new container starts. Its claim usually comes before it, and a build has no container.
     if container.is_none_or(|container| container.state == ContainerState::Created) {
         status.set_awaits_owner();
     }

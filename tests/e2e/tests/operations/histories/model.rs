@@ -79,7 +79,7 @@ pub(super) struct Model {
     /// The containers that were asked for.
     pub(super) containers: BTreeSet<String>,
     /// The name and time of each `docker run` or `create` of the present round that may have created a container.
-    pub(super) runs: Vec<(String, Period)>,
+    pub(super) creations: Vec<(String, Period)>,
     names: u64,
 }
 
@@ -109,9 +109,9 @@ impl Model {
         self.restores.push(time);
     }
 
-    /// Whether a restore may have hidden a container of this name, so that a later `docker run` got the name too.
+    /// Whether a restore may have hidden a container of this name, so that a later container got the name too.
     fn may_have_twin(&self, name: &str) -> bool {
-        let runs: Vec<&Period> = self.runs.iter().filter(|(own, _)| own == name).map(|(_, time)| time).collect();
+        let runs: Vec<&Period> = self.creations.iter().filter(|(own, _)| own == name).map(|(_, time)| time).collect();
         self.restores.iter().any(|restore| {
             let is_hidden = runs.iter().any(|run| run.end > restore.start && run.start < restore.end);
             is_hidden && runs.iter().filter(|run| run.end > restore.start).count() > 1
@@ -155,7 +155,7 @@ impl Model {
         let seen =
             Write { value: Some(value.to_owned()), undone_by: Vec::new(), time: now..now, outcome: Outcome::Done };
         self.writes.insert(name.to_owned(), vec![seen]);
-        self.runs.retain(|(own, _)| own != name);
+        self.creations.retain(|(own, _)| own != name);
     }
 }
 
@@ -200,11 +200,11 @@ fn only_a_second_container_after_a_restore_explains_a_new_name_or_a_return() {
     let mut model = Model::default();
     let is_allowed =
         |model: &Model| [model.check("web", "running"), model.check_container_name("web-renamed-1")].map(|x| x.is_ok());
-    model.runs.push(("web".to_owned(), 1_000..2_000));
+    model.creations.push(("web".to_owned(), 1_000..2_000));
     model.restore(0..10_000);
     let removal = Change { name: "web".to_owned(), value: Some(ABSENT.to_owned()), undone_by: Vec::new() };
     model.write(removal, 20_000..21_000, Outcome::Done);
     assert_eq!(is_allowed(&model), [false, false]);
-    model.runs.push(("web".to_owned(), 11_000..12_000));
+    model.creations.push(("web".to_owned(), 11_000..12_000));
     assert_eq!(is_allowed(&model), [true, true]);
 }

@@ -313,7 +313,7 @@ impl History {
         let mut model = self.model.borrow_mut();
         for mut change in request.changes {
             if creates && outcome != Outcome::Refused {
-                model.runs.push((change.name.clone(), began..now()));
+                model.creations.push((change.name.clone(), began..now()));
             }
             // A `docker run` that fails halfway may leave its container in any state.
             change.value.take_if(|_| outcome == Outcome::Unknown && matches!(operation, Operation::Container(..)));

@@ -100,7 +100,7 @@ impl History {
 
     async fn check_state(&self, round: &Round) -> Result<Values> {
         if round.has_agent_fault() {
-            self.repeat_failed_releases().await?;
+            self.apply_failing_apps_again().await?;
         }
         if round.has_agent_fault() || round.has_restore() {
             self.confirm_unknown_tasks().await?;
@@ -125,8 +125,8 @@ impl History {
         Ok(values)
     }
 
-    /// A good release may fail or count as a crash loop because of its machine's faults. The manual says to apply it again.
-    async fn repeat_failed_releases(&self) -> Result<()> {
+    /// Faults of a machine can make a good release fail, or look like a crash loop. The manual says to apply it again.
+    async fn apply_failing_apps_again(&self) -> Result<()> {
         let listed = self.admin.run("proffer app list").await?;
         let mut loops = visitors::problems(&self.admin).await?;
         loops.retain(|problem| problem["kind"] == "crash_loop");
