@@ -154,12 +154,14 @@ fn a_list_without_the_agents_notes_kills_no_task() {
     world.settle();
     let notes = std::mem::take(&mut world.cluster.volume_notes);
     world.cluster.reach(&data[0].0, false, world.now.wall);
+    // The new master sends no update yet, so the test drops the UNREACHABLE ones.
     world.cluster.reported();
     world.pass(5);
     world.cluster.volume_notes = notes;
     world.cluster.reach(&data[0].0, true, world.now.wall);
     world.pass(130);
-    assert_eq!((instance_ids(&world), world.view().problems(Timestamp::from_millis(world.now.wall.0))), (ids, vec![]));
+    assert_eq!(instance_ids(&world), ids);
+    assert_eq!(world.view().problems(Timestamp::from_millis(world.now.wall.0)), []);
 }
 
 #[test]

@@ -46,7 +46,7 @@ impl Marathon {
         if self.volumes.asked.is_none()
             && let Some(mut work) = self.volumes.next.take()
         {
-            // Every list serves the unknown tasks, because frequent ones keep the regular list from becoming due.
+            // Unknown tasks must not wait for the regular list, which never becomes due while other lists are frequent.
             work.unknown_tasks = self.volumes.unknown_tasks.keys().cloned().collect();
             self.volumes.asked = Some(work);
             self.outbox.push(Body::ListVolumes);
